@@ -8,6 +8,7 @@ use super::{Downstream, Replication};
 use crate::control::log::new_id;
 use crate::control::snapshot::spool::{unnamed_file, write_items};
 use crate::control::snapshot::{Item, Plan, Purpose, Way};
+use crate::control::storage::saved_rdb_formats;
 use apply::FileWriter;
 use commands::facts::LinkState;
 use config::Id;
@@ -25,7 +26,12 @@ impl Downstream {
             self.replicas.iter().filter(|(_, replica)| replica.feeder.stage() == ReplicaStage::Waiting);
         waiting
             .filter(|(_, replica)| replica.round <= confirmed)
-            .map(|(&id, replica)| Waiting { id, facts: replica.feeder.facts(), since_ms: replica.since_ms })
+            .map(|(&id, replica)| Waiting {
+                id,
+                facts: replica.feeder.facts(),
+                since_ms: replica.since_ms,
+                is_silent: replica.feeder.is_silent(),
+            })
             .collect()
     }
 }
@@ -54,9 +60,12 @@ impl Replication {
             "Starting a snapshot for SYNC of {} replicas, with target: {target}",
             offer.members.len()
         );
-        let format = SnapshotFormat::Rdb(offer.rdb_version);
-        // Redis 8.0 to 8.4 cannot be told from later versions. They refuse only a snapshot that has a stream with producers.
-        let head = if offer.rdb_version == PRODUCERS { SnapshotFormat::Rdb(FIELD_EXPIRY) } else { format };
+        let (head, format) = match offer.rdb_version {
+            _ if offer.is_backup => saved_rdb_formats(self.env.config().has_valkey_snapshots()),
+            // Redis 8.0 to 8.4 cannot be told from later versions. They refuse only a snapshot that has a stream with producers.
+            PRODUCERS => (SnapshotFormat::Rdb(FIELD_EXPIRY), SnapshotFormat::Rdb(PRODUCERS)),
+            version => (SnapshotFormat::Rdb(version), SnapshotFormat::Rdb(version)),
+        };
         let (writer, entries) = (Some(FileWriter::new(head)), offer.has_keys.then_some(format));
         Some(Plan { purpose: Purpose::FullSync, way, members: offer.members, writer, entries })
     }

@@ -9,6 +9,17 @@ pub struct Waiting<'a> {
     pub facts: &'a ReplicaFacts,
     /// When it connected, unix milliseconds.
     pub since_ms: u64,
+    /// Whether it has asked by SYNC, and not by PSYNC.
+    pub is_silent: bool,
+}
+
+impl Waiting<'_> {
+    /// Returns whether this is a tool like `redis-cli --rdb`, which before 6.2 is known only by its SYNC. Such a tool does not read
+    /// the stream, in which a replica of its version would get the expiry of hash fields.
+    fn is_backup(&self) -> bool {
+        let ReplicaFacts { snapshot_only, without, rdb_version, .. } = *self.facts;
+        (snapshot_only || self.is_silent) && rdb_version < FIELD_EXPIRY && !without.keys
+    }
 }
 
 /// The directives `repl-diskless-sync`, `repl-diskless-sync-delay` and `repl-diskless-sync-max-replicas`.
@@ -24,6 +35,8 @@ pub struct Offer {
     pub members: Vec<u64>,
     /// A version that all members can read.
     pub rdb_version: u16,
+    /// Whether the members get the format of `dump.rdb` in place of that version.
+    pub is_backup: bool,
     pub has_keys: bool,
     /// Whether the snapshot is sent at once, with a mark at its end. Otherwise it goes through a file, which tells its length.
     pub is_marked: bool,
@@ -43,13 +56,16 @@ impl Policy {
     /// Returns the snapshot for the first replica, and for all that can share it.
     pub fn offer(&self, waiting: &[Waiting<'_>]) -> Option<Offer> {
         // A replica that reads the expiry of hash fields shares a snapshot only with those that read the same version.
-        let wish =
-            |facts: &ReplicaFacts| (facts.without, Some(facts.rdb_version).filter(|&v| v >= FIELD_EXPIRY));
-        let first @ (without, _) = wish(waiting.first()?.facts);
-        let chosen = || waiting.iter().filter(|replica| wish(replica.facts) == first);
+        let wish = |replica: &Waiting<'_>| {
+            let version = Some(replica.facts.rdb_version).filter(|&v| v >= FIELD_EXPIRY);
+            (replica.facts.without, replica.is_backup(), version)
+        };
+        let first @ (without, is_backup, _) = wish(waiting.first()?);
+        let chosen = || waiting.iter().filter(|replica| wish(replica) == first);
         Some(Offer {
             members: chosen().map(|replica| replica.id).collect(),
             rdb_version: chosen().map(|replica| replica.facts.rdb_version).min()?,
+            is_backup,
             has_keys: !without.keys,
             is_marked: chosen().all(|replica| replica.facts.eof)
                 && (self.is_diskless || without != Without::default()),
@@ -70,7 +86,10 @@ mod tests {
 
     /// Returns replicas that have come one a second.
     fn waiting(all: &[ReplicaFacts]) -> Vec<Waiting<'_>> {
-        (0..).zip(all).map(|(id, facts)| Waiting { id, facts, since_ms: 1000 * id }).collect()
+        (0..)
+            .zip(all)
+            .map(|(id, facts)| Waiting { id, facts, since_ms: 1000 * id, is_silent: false })
+            .collect()
     }
 
     #[test]
@@ -99,6 +118,14 @@ mod tests {
     }
 
     #[test]
+    fn a_backup_shares_no_snapshot_with_an_old_replica() {
+        let backup = ReplicaFacts { snapshot_only: true, ..reads(10, true) };
+        let all = [backup.clone(), reads(10, true), backup];
+        let offer = |from: usize| DISKLESS.offer(&waiting(&all)[from..]).map(|o| (o.members, o.is_backup));
+        assert_eq!([0, 1].map(offer), [Some((vec![0, 2], true)), Some((vec![1], false))]);
+    }
+
+    #[test]
     fn a_snapshot_goes_through_a_file_unless_all_members_know_the_mark() {
         let is_marked =
             |policy: Policy, all: &[ReplicaFacts]| policy.offer(&waiting(all)).map(|o| o.is_marked);
@@ -110,7 +137,8 @@ mod tests {
     #[test]
     fn a_snapshot_without_keys_is_not_shared_and_needs_no_file() {
         let functions = ReplicaFacts { without: Without { keys: true, functions: false }, ..reads(10, true) };
-        let offer = Offer { members: vec![0], rdb_version: 10, has_keys: false, is_marked: true };
+        let offer =
+            Offer { members: vec![0], rdb_version: 10, is_backup: false, has_keys: false, is_marked: true };
         assert_eq!(ON_DISK.offer(&waiting(&[functions, reads(10, true)])), Some(offer));
     }
 }

@@ -57,6 +57,14 @@ const SAVED: SnapshotFormat = SnapshotFormat::Rdb(11);
 /// The format of snapshots on disk with `snapshot-format valkey`.
 const FOR_VALKEY: SnapshotFormat = SnapshotFormat::Rdb(::rdb::FIRST_VALKEY_VERSION);
 
+/// Returns the formats of the head and of the entries of an RDB file that is kept on a disk.
+pub fn saved_rdb_formats(is_for_valkey: bool) -> (SnapshotFormat, SnapshotFormat) {
+    match is_for_valkey {
+        true => (FOR_VALKEY, FOR_VALKEY),
+        false => (SAVED, SnapshotFormat::Rdb(PRODUCERS)),
+    }
+}
+
 /// The files of a node.
 pub struct Storage {
     env: Rc<Env>,
@@ -177,8 +185,7 @@ impl Storage {
             Purpose::Save if config.has_native_snapshots() => {
                 (SnapshotFormat::Native, SnapshotFormat::Native)
             }
-            _ if config.has_valkey_snapshots() => (FOR_VALKEY, FOR_VALKEY),
-            _ => (SAVED, SnapshotFormat::Rdb(PRODUCERS)),
+            _ => saved_rdb_formats(config.has_valkey_snapshots()),
         };
         let writer = FileWriter::new(head);
         let writer = Some(if config.rdbchecksum() { writer } else { writer.without_checksum() });
