@@ -1,7 +1,9 @@
 //! `ringslot export`: a snapshot of a running node as an RDB file.
 
+mod warnings;
+
 use crate::client::{Access, Address, Client, Login};
-use crate::key_reader::{Found, KeyReader, Stop};
+use crate::key_reader::{Found, KeyReader, Stop, Visit};
 use crate::members::{ranges, slots_of_shard};
 use crate::output::{create, new_path, sync_directory_of, with_ending};
 use crate::progress::Progress;
@@ -11,12 +13,12 @@ use rdb::file::{header, FIELD_EXPIRY, PRODUCERS};
 use rdb::FIRST_VALKEY_VERSION;
 use slot::SLOT_COUNT;
 use std::error::Error;
-use std::fs::{self, File};
-use std::io::Read;
+use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
+use warnings::Warnings;
 
 /// Options of `ringslot export`.
 #[derive(Debug, clap::Args)]
@@ -67,7 +69,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     let text = result?;
     fs::rename(&partial, &to)?;
     sync_directory_of(&to)?;
-    println!("{}: {text}", to.display());
+    print!("{}: {text}", to.display());
     shard.iter().for_each(|shard| println!("{shard}"));
     Ok(ExitCode::SUCCESS)
 }
@@ -101,7 +103,15 @@ fn fetch(options: &Options, login: &Login, partial: &Path) -> Result<String, Box
     let may_be_newer =
         version == FIELD_EXPIRY && *sent == header(FIELD_EXPIRY) && received.left_out.is_empty();
     if is_loaded_by(sent, version) && !may_be_newer {
-        return Ok(format!("{keys} keys, {bytes} bytes ({sent})."));
+        let warnings = read(partial, version, &received, &progress, &mut |_| Ok(()))?;
+        let mut text = format!("{keys} keys, {bytes} bytes ({sent}).\n{warnings}");
+        if !received.left_out.is_empty() {
+            text += &format!(
+                "WARNING: The file is complete, but a server with other types or modules than this node cannot load all of it: {}\n",
+                received.left_out
+            );
+        }
+        return Ok(text);
     }
     let newer = with_ending(partial, "newer");
     fs::rename(partial, &newer)?;
@@ -132,42 +142,36 @@ fn convert(
         .into());
     }
     let mut writer = RdbWriter::new(create(to)?, version);
-    let (mut reader, mut file) = (KeyReader::new(), File::open(from)?);
-    let bar = progress.bytes("Converting", Some(received.bytes));
-    let mut piece = vec![0; 1 << 20];
-    loop {
-        let length = file.read(&mut piece)?;
-        if length == 0 {
-            break;
+    let warnings = read(from, version, received, progress, &mut |found| match found {
+        Found::DamagedKey { key, reason, .. } => {
+            Err(format!("the key '{}' cannot be read: {reason}", String::from_utf8_lossy(key)).into())
         }
-        let mut visit = |found: Found<'_>| match found {
-            Found::DamagedKey { key, reason, .. } => {
-                Err(format!("the key '{}' cannot be read: {reason}", String::from_utf8_lossy(key)).into())
-            }
-            found => writer.write(found),
-        };
-        reader.handle_bytes(&piece[..length], &mut visit).map_err(|stop| match stop {
+        found => writer.write(found),
+    })?;
+    let keys = writer.keys();
+    writer.finish()?;
+    Ok(format!("{keys} keys, {} bytes ({}).\n{warnings}", fs::metadata(to)?.len(), header(version)))
+}
+
+/// Shows what the node has sent to `visit`. Returns the warnings for servers that read this version.
+fn read(
+    path: &Path,
+    version: u16,
+    received: &Received,
+    progress: &Progress,
+    visit: &mut Visit<'_>,
+) -> Result<Warnings, Box<dyn Error>> {
+    let mut reader = KeyReader::new().leave_out(received.left_out.clone());
+    let mut warnings = Warnings::new(version);
+    progress.read("Reading keys", path, |piece| {
+        let read = reader.handle_bytes(piece, &mut |found| {
+            warnings.note(&found);
+            visit(found)
+        });
+        read.map_err(|stop| match stop {
             Stop::Damaged(reason) => reason.into(),
             Stop::Failed(error) => error,
-        })?;
-        bar.inc(length as u64);
-    }
-    bar.finish_and_clear();
-    let (keys, without, forgetful) =
-        (writer.keys(), writer.without_field_expiry(), writer.without_producers());
-    writer.finish()?;
-    let mut text = format!("{keys} keys, {} bytes ({}).", fs::metadata(to)?.len(), header(version));
-    if without > 0 {
-        text += &format!(
-            "\nThe fields of {without} hashes expire, and version {version} cannot say that: there they stay for ever. \
-             Version 12 can, for Redis 7.4 and later, and version 80, for Valkey 9."
-        );
-    }
-    if forgetful > 0 {
-        text += &format!(
-            "\n{forgetful} streams remember their producers, and version {version} cannot say that: there a message that is sent \
-             again is added again. Version 13 can, for Redis 8.6 and later."
-        );
-    }
-    Ok(text)
+        })
+    })?;
+    Ok(warnings)
 }

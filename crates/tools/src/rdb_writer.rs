@@ -1,8 +1,7 @@
 //! Writes keys that were read from an RDB file as another one, for servers of a given version.
 
 use crate::key_reader::Found;
-use rdb::file::{holds_producers, EntryWriter, FileWriter, Origin, FIELD_EXPIRY};
-use rdb::Value;
+use rdb::file::{EntryWriter, FileWriter, Origin};
 use std::error::Error;
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -27,14 +26,11 @@ pub struct RdbWriter {
     file: BufWriter<File>,
     frame: FileWriter,
     entries: EntryWriter,
-    version: u16,
     /// The facts that have come, until they are written.
     facts: Option<Facts>,
     is_repaired: bool,
     buffer: Vec<u8>,
     keys: u64,
-    without_field_expiry: u64,
-    without_producers: u64,
 }
 
 impl RdbWriter {
@@ -44,13 +40,10 @@ impl RdbWriter {
             file: BufWriter::new(file),
             frame: FileWriter::new(version),
             entries: EntryWriter::new(version),
-            version,
             facts: Some(Facts::default()),
             is_repaired: false,
             buffer: Vec::new(),
             keys: 0,
-            without_field_expiry: 0,
-            without_producers: 0,
         }
     }
 
@@ -62,16 +55,6 @@ impl RdbWriter {
     /// Returns how many keys were written.
     pub fn keys(&self) -> u64 {
         self.keys
-    }
-
-    /// Returns how many hashes have lost the expiry of their fields, because the version has none.
-    pub fn without_field_expiry(&self) -> u64 {
-        self.without_field_expiry
-    }
-
-    /// Returns how many streams have lost their producers, because the version has none.
-    pub fn without_producers(&self) -> u64 {
-        self.without_producers
     }
 
     /// Writes what was found in the old file. Damaged keys and the end are passed over.
@@ -108,11 +91,6 @@ impl RdbWriter {
                     }
                 }
                 self.keys += 1;
-                self.without_producers += u64::from(value.has_producers() && !holds_producers(self.version));
-                if let Value::Hash(hash) = &entry.value {
-                    let expires = hash.as_ref().next_expiry().is_some();
-                    self.without_field_expiry += u64::from(expires && self.version < FIELD_EXPIRY);
-                }
             }
             Found::DamagedKey { .. } | Found::End => {}
         }
