@@ -42,7 +42,7 @@ pub use entry_reader::{Content, Entry, EntryReader, EntryRef};
 pub use entry_writer::{
     holds_producers, write_database, write_family, EntryWriter, Usage, FIELD_EXPIRY, PRODUCERS,
 };
-pub use inspector::{Inspector, Unreadable};
+pub use inspector::{may_be_end_mark, Inspector, Unreadable, END_MARK};
 pub use item::read_functions;
 pub use left_out::{LeftOut, LeftOutKey};
 pub use reader::{FileReader, Piece};

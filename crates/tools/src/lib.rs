@@ -20,6 +20,7 @@ pub mod check;
 mod client;
 pub mod export;
 pub mod init;
+mod input;
 mod key_reader;
 pub mod kubernetes_zone;
 mod members;

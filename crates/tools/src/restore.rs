@@ -10,9 +10,11 @@
 //! 3. All keys of a slot go through one [`writer`] and one connection, so they arrive in the order of the files.
 //! 4. A node keeps the keys of slots that it has given away for a while, and its snapshot may be the later one. So such stray keys
 //!    are written last, and only where they are missing.
+//! 5. A node can lose a key that it has acknowledged, as by eviction. So each node is asked for such [`losses`] at the end.
 
 mod abilities;
 mod large;
+mod losses;
 mod outcome;
 mod source;
 mod writer;
@@ -22,6 +24,7 @@ use crate::key_reader::Found;
 use crate::members::{connect_any, missing, primaries, ranges, Primary};
 use crate::progress::Progress;
 use abilities::{Formats, Limits};
+use losses::Baseline;
 use outcome::Outcome;
 use resp::Response;
 use source::Source;
@@ -70,6 +73,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     for (_, node) in &mut nodes {
         reads_version = reads_version.min(Formats::of(node)?.version);
     }
+    let baselines = nodes.iter_mut().map(|(_, node)| Baseline::of(node)).collect::<Result<Vec<_>, _>>()?;
     let existing = if options.replace { Existing::Replaced } else { Existing::Kept };
     let target = Target {
         homes: nodes.iter().map(|(primary, _)| primary.clone()).collect(),
@@ -106,8 +110,9 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     outcome.join(writers.finish()?);
     read?;
     if !with_strays.is_empty() {
-        outcome.join(write_strays(&with_strays, target, options.connections, &progress)?);
+        outcome.join(write_strays(&with_strays, target.clone(), options.connections, &progress)?);
     }
+    outcome.losses.extend(baselines.iter().filter_map(|baseline| baseline.loss_since(&target.login)));
     print!("{}", outcome.report(functions.libraries.len()));
     Ok(if outcome.is_complete() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

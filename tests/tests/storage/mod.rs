@@ -4,6 +4,7 @@ mod background;
 mod backup;
 mod beside_scripts;
 mod check;
+mod cli_backups;
 mod disks;
 mod expiring_sources;
 mod moments;

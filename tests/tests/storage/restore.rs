@@ -259,3 +259,65 @@ fn the_export_of_a_cluster_node_says_that_it_has_one_shard() {
     }
     assert!(!export(&alone).contains("shard"));
 }
+
+#[test]
+fn a_restore_fails_if_the_target_evicts_keys_here() {
+    a_restore_fails_if_the_target_evicts_keys(&Program::subject());
+}
+
+with_peers!(a_restore_fails_if_the_target_evicts_keys: valkey);
+fn a_restore_fails_if_the_target_evicts_keys(target: &Program) {
+    let limits = [("maxmemory", "8mb"), ("maxmemory-policy", "allkeys-lru")];
+    let (from, to) = (ours(&[]), server(target.clone(), 1, &limits));
+    repeat(&mut from.client(), "SETRANGE k# 50000 v");
+    let backup = back_up(&from);
+    let (code, said) = restore(&backup, &to, &[]);
+    assert!(code == 1 && said.contains(&format!("{} has evicted", address(&to))), "{said}");
+    call(&mut to.client(), "CONFIG SET maxmemory 0");
+    assert_eq!(restore(&backup, &to, &["--merge"]).0, 0);
+    assert_eq!(to.client().call(&["DBSIZE"]).integer(), ELEMENTS as i64);
+}
+
+#[test]
+fn a_url_is_not_taken_for_a_local_path() {
+    let node = ours(&[]);
+    let at = address(&node);
+    for line in [
+        format!("backup --from {at} --to s3://bucket/monday"),
+        format!("backup --from {at} --to store:daily --keep 1"),
+        format!("backup --from {at} --to daily --keep 1 --copy-to bucket/daily"),
+        format!("export --from {at} --to -"),
+        format!("restore --from s3://bucket/monday --to {at}"),
+        "check s3://bucket/monday".to_owned(),
+    ] {
+        let answer = run(&line.split(' ').collect::<Vec<_>>());
+        assert!(answer.code != 0 && answer.text.contains("path of this machine"), "{line}: {answer:?}");
+    }
+}
+
+#[test]
+fn an_export_names_what_another_server_refuses_or_does_not_get() {
+    let node = ours(&[]);
+    let mut client = node.client();
+    repeat(&mut client, "JSON.SET document# $ 1");
+    for line in [
+        "FT.CREATE idx SCHEMA f TAG",
+        "SET plain v",
+        "HSETEX tokens EX 9999 FIELDS 1 a 1",
+        "SELECT 2",
+        "BF.ADD seen a",
+    ] {
+        call(&mut client, line);
+    }
+    // The file is converted for the first version, and kept as it comes for the second.
+    for version in ["11", "13"] {
+        let file = node.dir().join(version);
+        let said =
+            run_ok(&["export", "--from", &address(&node), "--to", text(&file), "--rdb-version", version]);
+        for told in ["300 keys have the type ReJSON-RL", "\"seen\" in database 2", "\"idx\""] {
+            assert!(said.contains(told), "{told}: {said}");
+        }
+        assert_eq!(said.matches("\"document").count(), 20, "{said}");
+        assert_eq!((said.contains("\"tokens\""), said.contains("plain")), (version == "11", false), "{said}");
+    }
+}

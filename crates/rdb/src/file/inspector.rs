@@ -47,6 +47,14 @@ pub enum Unreadable {
     Incomplete,
 }
 
+/// The length of the mark that ends a diskless transfer. `redis-cli --rdb -` cannot cut a pipe, so its output ends with the mark.
+pub const END_MARK: usize = 40;
+
+/// Returns whether the bytes after a file are the end mark of its transfer, or the beginning of one.
+pub fn may_be_end_mark(bytes: &[u8]) -> bool {
+    bytes.len() <= END_MARK && bytes.iter().all(u8::is_ascii_hexdigit)
+}
+
 /// Checks a file piece by piece.
 pub struct Inspector {
     reader: FileReader,
@@ -95,9 +103,9 @@ impl Inspector {
         self.is_complete.then_some(keys).ok_or(Unreadable::Incomplete)
     }
 
-    /// Returns whether bytes have come after the end of the file.
+    /// Returns whether other bytes than an [end mark](END_MARK) have come after the end of the file.
     pub fn has_surplus(&self) -> bool {
-        self.is_complete && self.reader.unread() > 0
+        self.is_complete && !may_be_end_mark(self.reader.unread_bytes())
     }
 
     fn explain(&self, reason: Corrupt) -> Unreadable {

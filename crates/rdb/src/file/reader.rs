@@ -192,6 +192,11 @@ impl FileReader {
         self.bytes.len() - self.at
     }
 
+    /// Returns the bytes that were fed and not read.
+    pub(super) fn unread_bytes(&self) -> &[u8] {
+        &self.bytes[self.at..]
+    }
+
     /// Returns the next piece, or `None` if more bytes are needed or the file has ended. After an error the reader must
     /// not be used again.
     pub fn next_piece(&mut self) -> Result<Option<Piece<'_>>, Corrupt> {

@@ -7,7 +7,7 @@ use super::targets::{replication_id, Target};
 use crate::key_reader::LONGEST_STRING;
 use crate::progress::Progress;
 use aof::{Check, FileReport, Found, Read, Repair, Survey};
-use rdb::file::{Inspector, LeftOut};
+use rdb::file::{may_be_end_mark, Inspector, LeftOut, END_MARK};
 use rdb::Corrupt;
 use std::error::Error;
 use std::ffi::OsStr;
@@ -92,10 +92,13 @@ fn survey(mut check: Check, directory: &Path, progress: &Progress) -> io::Result
 /// Tries the commands of a file, and reads its keys if it is or begins with an RDB file.
 fn examine_file(
     path: PathBuf,
-    report: FileReport,
+    mut report: FileReport,
     is_in_manifest: bool,
     progress: &Progress,
 ) -> Result<Examined, Box<dyn Error>> {
+    if let Some(survey) = report.survey.as_mut().filter(|_| !is_in_manifest) {
+        accept_end_mark(&path, survey)?;
+    }
     let mut examined = Examined {
         path,
         report,
@@ -133,6 +136,20 @@ fn examine_file(
     }
     examined.contents = Some(contents);
     Ok(examined)
+}
+
+/// Counts the end mark of a transfer as a part of the RDB file before it. The survey takes it for a damaged command, which it is in an AOF.
+fn accept_end_mark(path: &Path, survey: &mut Survey) -> io::Result<()> {
+    let rest = survey.length - survey.rdb;
+    let is_aof = path.extension().is_some_and(|extension| extension == "aof");
+    if survey.rdb > 0 && (1..=END_MARK as u64).contains(&rest) && !is_aof {
+        let mut bytes = vec![0; rest as usize];
+        File::open(path)?.read_exact_at(&mut bytes, survey.rdb)?;
+        if may_be_end_mark(&bytes) {
+            (survey.rdb, survey.valid, survey.damage) = (survey.length, survey.length, None);
+        }
+    }
+    Ok(())
 }
 
 /// Returns what this server has no type for in a file.

@@ -1,7 +1,7 @@
 //! What has become of the keys, and the report on it.
 
 use rdb::file::LeftOut;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How many keys with the same error are named.
 const NAMES: usize = 10;
@@ -12,6 +12,8 @@ pub struct Outcome {
     pub restored: u64,
     pub existing: u64,
     pub expired: u64,
+    /// Why the target may lack data, although no key has failed.
+    pub losses: BTreeSet<String>,
     /// How many keys have failed with each error, and the names of the first ones.
     failed: BTreeMap<String, (u64, Vec<String>)>,
 }
@@ -26,8 +28,16 @@ impl Outcome {
         }
     }
 
-    /// Notes the keys that were left out of a file.
+    /// Notes what was left out of a file.
     pub fn add_left_out(&mut self, left_out: &LeftOut) {
+        for id in left_out.module_data() {
+            self.losses.insert(format!(
+                "the data of the module '{id}' that belongs to no key, such as indexes, is left out."
+            ));
+        }
+        if left_out.metadata() > 0 {
+            self.losses.insert("the data that modules have attached to keys is left out.".into());
+        }
         if left_out.keys() > 0 {
             let (count, names) = self.failed.entry("no Ringslot node has such values".into()).or_default();
             *count += left_out.keys();
@@ -42,6 +52,7 @@ impl Outcome {
         self.restored += other.restored;
         self.existing += other.existing;
         self.expired += other.expired;
+        self.losses.extend(other.losses);
         for (error, (more, more_names)) in other.failed {
             let (count, names) = self.failed.entry(error).or_default();
             *count += more;
@@ -52,7 +63,7 @@ impl Outcome {
 
     /// Returns whether everything is in the target.
     pub fn is_complete(&self) -> bool {
-        self.failed.is_empty()
+        self.failed.is_empty() && self.losses.is_empty()
     }
 
     /// Returns the summary for the user.
@@ -67,6 +78,9 @@ impl Outcome {
         for (error, (count, names)) in &self.failed {
             let more = if *count > names.len() as u64 { ", ..." } else { "" };
             text += &format!("NOT restored: {count}, because of: {error}\n    {}{more}\n", names.join(", "));
+        }
+        for loss in &self.losses {
+            text += &format!("NOT complete: {loss}\n");
         }
         text
     }
