@@ -11,9 +11,14 @@
 //!    have got slots meanwhile are asked for another snapshot. This goes on until no such slot has moved further ([`moves`]).
 //! 3. The files are written in a directory with a temporary name, which is locked meanwhile. What a killed backup has left there
 //!    is removed by the next one.
+//!
+//! With `--keep`, the backup is one of a [`series`].
 
 pub mod manifest;
 mod moves;
+mod remote;
+mod retention;
+mod series;
 
 use crate::client::{Access, Address, Login};
 use crate::members::{ask_all, connect_any, Primary};
@@ -22,8 +27,10 @@ use crate::progress::Progress;
 use crate::snapshot::{Snapshot, CANCELLED};
 use manifest::{BackupFile, Manifest};
 use moves::Moves;
+use remote::Remote;
 use std::error::Error;
 use std::fs::{self, DirBuilder, File, TryLockError};
+use std::num::NonZeroUsize;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -41,35 +48,53 @@ pub struct Options {
     /// Seed nodes of the cluster, or a standalone node; the first one that answers names the other nodes
     #[arg(long, value_name = "HOST:PORT,..", value_delimiter = ',', required = true)]
     from: Vec<Address>,
-    /// The directory to write; it must not exist
+    /// The directory to write; it must not exist, except with --keep
     #[arg(long, value_name = "DIRECTORY")]
     to: PathBuf,
+    /// Add a backup that is named by its time to the directory, check it, and then remove all but the last N
+    #[arg(long, value_name = "N")]
+    keep: Option<NonZeroUsize>,
+    /// Also copy the backup to this remote of rclone, such as s3://bucket/path, and keep the last N there
+    #[arg(long, value_name = "REMOTE", requires = "keep")]
+    copy_to: Option<Remote>,
     #[command(flatten)]
     access: Access,
 }
 
 /// Writes the backup. Fails without a directory of this name if anything is missing.
 pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
+    if let Some(keep) = options.keep {
+        return series::add(options, keep).map(|()| ExitCode::SUCCESS);
+    }
     let login = options.access.login()?;
     let to = new_path(&options.to)?;
     let partial = with_ending(&to, "partial");
     let _lock = begin_directory(&partial)?;
-    let written = write(options, &login, &partial);
+    finish_directory(&partial, &to, write(options, &login, &partial))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Gives the directory its name if the backup was written, and otherwise removes it.
+fn finish_directory(
+    partial: &Path,
+    to: &Path,
+    written: Result<Manifest, Box<dyn Error>>,
+) -> Result<(), Box<dyn Error>> {
     if written.is_err() {
-        let _ = fs::remove_dir_all(&partial);
+        let _ = fs::remove_dir_all(partial);
     }
     let manifest = written?;
-    fs::rename(&partial, &to).map_err(|error| {
+    fs::rename(partial, to).map_err(|error| {
         format!(
             "The backup is complete in {}, and cannot be named {}: {error}",
             partial.display(),
             to.display()
         )
     })?;
-    sync_directory_of(&to)?;
+    sync_directory_of(to)?;
     let (keys, bytes) = manifest.totals();
     println!("{}: {} files, {keys} keys, {bytes} bytes.", to.display(), manifest.files.len());
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// Makes an empty directory that only its owner can read, and locks it.

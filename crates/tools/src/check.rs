@@ -82,6 +82,12 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     Ok(if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Checks the backup with this manifest, and prints a report. Returns whether it is whole.
+pub(crate) fn check_backup(manifest: &std::path::Path) -> Result<bool, Box<dyn Error>> {
+    let progress = Progress::default();
+    backup::check(manifest, &progress, |file| check(&Target::File(file.to_owned()), None, &progress))
+}
+
 /// Checks a target, and repairs it if that is wanted. Returns whether it is good.
 fn check(
     target: &Target,

@@ -15,7 +15,8 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-const NAME: &str = "manifest.json";
+/// The name of the manifest in the directory of a backup.
+pub const NAME: &str = "manifest.json";
 /// The version of the format that is written here. Others are refused.
 const FORMAT: u32 = 1;
 /// The longest manifest that is read. A thousand nodes need some 500 KB.
