@@ -311,7 +311,7 @@ test-packages: $(if $(BINARY),,build) ## Run the Debian package, the tarball, th
 	$(if $(filter compose,$(PARTS)),$(MAKE) --no-print-directory peers PEERS=$(COMPOSE))
 	$(if $(filter cargo,$(PARTS)),cargo install --locked --git "file://$(CURDIR)" --root "$(TARGET)/cargo-install" ringslot)
 	scripts/install/debian.sh "$(ROOTS)/image" $(DEBIAN)
-	scripts/install/debian.sh "$(ROOTS)/machine" $(DEBIAN) systemd,systemd-sysv,dbus,redis-tools
+	scripts/install/debian.sh "$(ROOTS)/machine" $(DEBIAN) systemd,systemd-sysv,dbus,redis-tools,rclone,ca-certificates
 	# Root may have no cargo.
 	deploy/notices.sh "$(TARGET)/third-party"
 	scripts/as-root.sh env NOTICES="$(TARGET)/third-party" \

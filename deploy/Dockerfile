@@ -38,9 +38,10 @@ RUN groupadd --system --gid 999 ringslot && useradd --system --uid 999 --gid 999
     && install -d -m 1777 -o ringslot -g ringslot /data
 # redis-cli and redis-benchmark, in a version with the BSD license: Valkey's where the system has it, or else those of Redis
 # up to 7.2. The package's checkers are copies of the whole server, and its directories are outside of the volume.
+# rclone copies backups to S3 and the like, and needs the certificates of the public CAs for that.
 RUN apt-get update \
     && if apt-cache show valkey-tools >/dev/null 2>&1; then from=valkey to=redis; else from=redis to=valkey; fi \
-    && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends $from-tools \
+    && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends $from-tools rclone ca-certificates \
     && { [ $from = valkey ] || dpkg --compare-versions "$(redis-cli --version | cut -d ' ' -f 2)" lt 7.3; } \
     && ln -s /usr/bin/$from-cli /usr/local/bin/$to-cli && ln -s /usr/bin/$from-benchmark /usr/local/bin/$to-benchmark \
     && rm -rf /usr/bin/$from-check-* /etc/$from /var/lib/$from /var/log/$from /var/lib/apt/lists/* /var/cache/apt/*.bin

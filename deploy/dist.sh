@@ -56,7 +56,7 @@ add_documents() {
     install -D -m 644 -t "$documents/third-party" "$notices"/*
     # The manual also names the Dockerfile and pgo.sh, which are of no use without the source.
     cp -r --parents deploy/{helm,monitoring,haproxy.cfg,one-address.yaml,six-nodes.yaml,ringslot.service,seccomp.json} \
-        examples/{README.md,*/*.py,*/*.cjs} "$documents"
+        deploy/ringslot-backup.{service,timer} examples/{README.md,*/*.py,*/*.cjs} "$documents"
     find "$documents" -name '*.md' -exec sed -i -E 's,\]\(((\.\./)*)docs/,](\1,g' {} +
     find "$documents"/{manual,internals} -name '*.md' -exec sed -i 's,](\.\./\.\./,](../,g' {} +
     drop_dead_links "$documents"
@@ -72,14 +72,17 @@ add_documents() {
 
 pack_debian() {
     local maintainer="${DEBFULLNAME:-The Ringslot maintainers} <${DEBEMAIL:-maintainers@ringslot.invalid}>"
-    local root="$stage/root" architecture depends
+    local root="$stage/root" architecture depends unit
     local units="$root/lib/systemd/system" documents="$root/usr/share/doc/ringslot"
     architecture="$(dpkg --print-architecture)"
     depends="$(libraries)"
     install -D -m 755 "$stage/ringslot" "$root/usr/bin/ringslot"
     install -D -m 644 config/ringslot.conf "$root/etc/ringslot/ringslot.conf"
     mkdir -p "$units" "$documents" "$root/DEBIAN"
-    sed -e '1,/^$/d' -e 's|/usr/local/bin/|/usr/bin/|' deploy/ringslot.service >"$units/ringslot.service"
+    for unit in ringslot.service ringslot-backup.service; do
+        sed -e '1,/^$/d' -e 's|/usr/local/bin/|/usr/bin/|' "deploy/$unit" >"$units/$unit"
+    done
+    install -m 644 deploy/ringslot-backup.timer "$units"
     # ringslot@NAME has /etc/ringslot/NAME.conf, /var/lib/ringslot/NAME and /run/ringslot/NAME.
     sed -e 's|ringslot\.conf|%i.conf|' -e 's|lib/ringslot|&/%i|' -e '/^Logs/!s|Directory=ringslot|&/%i|' \
         "$units/ringslot.service" >"$units/ringslot@.service"

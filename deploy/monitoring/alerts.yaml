@@ -170,3 +170,17 @@ groups:
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within a week"
           description: Renew it. The node reads new files without a restart.
+
+      # node_exporter serves the first metric, and kube-state-metrics the others: see docs/manual/backup.md. The hours suit daily backups.
+      - alert: RingslotBackupTooOld
+        expr: |
+          time() - (
+            ringslot_backup_last_success_timestamp_seconds
+            or kube_cronjob_status_last_successful_time{cronjob=~".*ringslot.*-backup"}
+            or kube_cronjob_created{cronjob=~".*ringslot.*-backup"}
+          ) > 26 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ or $labels.cronjob $labels.instance }} has no recent backup"
+          description: Read the log of the last job, or `journalctl -u ringslot-backup`. If there is none, see whether the schedule is on.

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import shutil
 import tempfile
 from pathlib import Path
@@ -32,6 +33,8 @@ OTHER_VALUES = [
     "topologySpreadConstraints[0].maxSkew=1",
     "serviceAnnotations.team=shop",
     "serviceAccountName=own",
+    "backup.to=store:",
+    "backup.serviceAccountName=uploader",
 ]
 
 
@@ -97,6 +100,27 @@ def check_one_address() -> None:
         assert b" +relay\n" in base64.b64decode(objects["Secret", NAME]["data"]["secret.conf"])
     copy = chart_that_finds('lookup "v1" "ConfigMap" .Release.Namespace $name', render([])["ConfigMap", NAME])
     assert "Shrink it first" in failure_of(HELM, "template", copy, *options(["oneAddress=true"]))
+
+
+def check_one_value_adds_backups() -> None:
+    assert "backup" not in str(render(["backup=null"])), "without backups, an upgrade changes no secret"
+    wanted, job = "backup.to=s3://bucket/", ("CronJob", f"{NAME}-backup")
+    objects = render([wanted])
+    pod = objects[job]["spec"]["jobTemplate"]["spec"]["template"]
+    assert "--copy-to=s3://bucket/test/shop" in pod["spec"]["containers"][0]["args"]
+    assert not objects["Service", NAME]["spec"]["selector"].items() <= pod["metadata"]["labels"].items()
+    # An upgrade with --reuse-values lacks the defaults of values.yaml.
+    lacking = [f"backup.{key}=null" for key in ["schedule", "keep", "timeoutSeconds", "volume", "resources"]]
+    copy = chart_that_finds(
+        'lookup "v1" "Secret" .Release.Namespace (include "ringslot.name" .)', objects["Secret", NAME]
+    )
+    assert render([wanted, *lacking], copy) == objects
+    (longest,) = re.findall(
+        r"(?m)^  name: (.*ringslot.*-backup)$", run(HELM, "template", "x" * 53, CHART, "--set", wanted)
+    )
+    assert len(longest) <= 52
+    for wrong in ["backup.to=bucket/path", "backup.keep=0"]:
+        assert "backup" in failure_of(HELM, "template", CHART, *options([wrong])), wrong
 
 
 def check_an_upgrade_keeps_the_secrets() -> None:
@@ -166,6 +190,7 @@ def test(program: Path) -> None:
     check_objects_fit_together(OTHER_VALUES, 15, {"own", "users", "certificates"})
     check_objects_fit_together(["oneAddress=true"], 3, {NAME})
     check_one_address()
+    check_one_value_adds_backups()
     check_the_admin_port_is_off_unless_asked_for()
     check_sync_commit_is_off_unless_asked_for()
     check_an_upgrade_keeps_the_secrets()

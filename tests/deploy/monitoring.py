@@ -37,6 +37,8 @@ ABSENT = {
     *(f"ringslot_sync_commit_{name}" for name in ["enabled", "leads", "term", "members", "member_info", "waiting"]),
     "ringslot_sync_commit_unknown_outcomes_total",
     *(f"ringslot_miss_ratio_{size}" for size in ["half", "now", "double", "quadruple"]),
+    # node_exporter serves this one.
+    "ringslot_backup_last_success_timestamp_seconds",
 }
 
 # The metrics without labels, after `redis_`, with their fields in INFO or CLUSTER INFO.

@@ -103,6 +103,9 @@ def run_debian_package(package: Path) -> None:
     assert re.fullmatch(r".+ <.+@.+>\n", run("dpkg-deb", "--field", package, "Maintainer"))
     assert (root / "usr/share/doc/ringslot/changelog.gz").is_file()
     assert_documents_are_whole(root / "usr/share/doc/ringslot", root / "usr/bin/ringslot")
+    assert "rclone" in run("dpkg-deb", "--field", package, "Recommends")
+    assert "\nExecStart=/usr/bin/ringslot backup " in (root / "lib/systemd/system/ringslot-backup.service").read_text()
+    assert (root / "lib/systemd/system/ringslot-backup.timer").is_file()
     unit = (root / "lib/systemd/system/ringslot@.service").read_text()
     (line,) = [line.removeprefix("ExecStart=") for line in unit.splitlines() if line.startswith("ExecStart=")]
     assert "\nWorkingDirectory=/var/lib/ringslot/%i\n" in unit and "\nLogsDirectory=ringslot\n" in unit

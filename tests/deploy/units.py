@@ -54,6 +54,19 @@ def a_new_installation_runs(machine: Machine) -> None:
     assert machine.run("systemctl show --value -p NRestarts ringslot") == "1"
 
 
+def the_timer_takes_backups(machine: Machine) -> None:
+    """The machine has no S3 server, so rclone copies to a directory."""
+    assert machine.run("systemd-analyze verify --man=no ringslot-backup.timer ringslot-backup.service") == ""
+    state = "/var/lib/ringslot-backup"
+    settings = f'BACKUP_OPTIONS="--from 127.0.0.1:6379 --copy-to :local:{state}/copies"\nBACKUP_KEEP=1'
+    machine.run(f"umask 077; echo '{settings}' > /etc/default/ringslot-backup")
+    for _ in range(2):
+        machine.run(block("backup", "enable --now"))
+    assert "03:15:00" in machine.run("TZ=UTC systemctl list-timers ringslot-backup.timer")
+    (copy,) = machine.run(f"ls {state}/copies").split()
+    machine.run(f"ringslot check {state}/copies/{copy}; runuser -u nobody cat {state}/backup.prom")
+
+
 def a_named_directory_counts_or_is_refused(machine: Machine) -> None:
     assert_refuses(machine, "dir /var/lib/redis", "this service has data in /var/lib/ringslot: dump.rdb")
     machine.run("install -d -m 750 -o redis -g redis /var/lib/redis; mv /var/lib/ringslot/dump.rdb /var/lib/redis")
@@ -95,6 +108,7 @@ def an_upgrade_restarts_nothing_and_a_purge_keeps_the_data(machine: Machine) -> 
 def one_service(installation: Path) -> None:
     with Machine(installation, 9) as machine:
         a_new_installation_runs(machine)
+        the_timer_takes_backups(machine)
         a_named_directory_counts_or_is_refused(machine)
         logs_and_sockets_have_a_place(machine)
         an_upgrade_restarts_nothing_and_a_purge_keeps_the_data(machine)

@@ -36,5 +36,6 @@ ALL: list[Callable[[Release], None]] = [
     losses.lost_host_after_restart,
     losses.lost_zone_after_growth,
     settings.pod_settings,
+    settings.backups_switched_on,
 ]
 SITUATIONS = {situation.__name__: situation for situation in ALL}

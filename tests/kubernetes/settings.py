@@ -3,6 +3,7 @@
 from collections import Counter
 
 from api import CORE
+from helm import NAMESPACE
 from release import Release
 
 
@@ -33,3 +34,16 @@ def pod_settings(release: Release) -> None:
             pod.main["securityContext"]["runAsGroup"] == 1000 and pod.document["metadata"]["labels"]["team"] == "shop"
         )
         assert release.client.ask(pod, "INFO")["maxmemory"] == 768 << 20
+
+
+def backups_switched_on(release: Release) -> None:
+    """The API server takes the CronJob, and the pods get its user. No job runs here: tests/deploy/backups.py runs its command."""
+    release.install("oneAddress=true", "minReadySeconds=1")
+    release.upgrade("backup.to=s3://backups", "backup.secret=bucket")
+    (job,) = release.api.items(f"/apis/batch/v1/namespaces/{NAMESPACE}/cronjobs")
+    assert job["spec"]["schedule"] == "15 3 * * *"
+    login = {"username": release.secret("backup-user"), "password": release.secret("backup-password")}
+    assert all(release.client.accepts(pod, login) for pod in release.pods)
+    before = release.uids()
+    release.upgrade("backup.keep=3")
+    assert release.uids() == before

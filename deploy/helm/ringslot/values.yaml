@@ -60,6 +60,26 @@ serviceMonitor:
   # The labels by which your Prometheus selects its ServiceMonitors, such as {release: prometheus}.
   labels: {}
 
+# docs/manual/backup.md describes backups by schedule.
+backup:
+  # A remote of rclone, such as s3://bucket. With it, a CronJob copies backups to the folder NAMESPACE/RELEASE there.
+  to: ""
+  # A Secret with the environment of rclone. Without one, s3:// is Amazon's S3, with the role of the pod or its host.
+  secret: ""
+  # A ServiceAccount that has such a role.
+  serviceAccountName: ""
+  schedule: 15 3 * * *
+  # How many backups the remote keeps.
+  keep: 7
+  # A job is ended after this time, so that the next one can run.
+  timeoutSeconds: 21600
+  # Where a backup is until it is copied, such as {ephemeral: {volumeClaimTemplate: ...}}. The default is an emptyDir.
+  volume: {}
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+
 # Data cores of each node. Request as many CPUs.
 cores: 1
 # More lines for ringslot.conf. They override the chart's.

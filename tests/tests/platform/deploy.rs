@@ -7,9 +7,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use ringslot_tests::namespaces::unshare;
+use ringslot_tests::certificates::Authority;
+use ringslot_tests::namespaces::{in_own_network, unshare};
 use ringslot_tests::needs::{installed, path_with_redis_tools};
 use ringslot_tests::program::Program;
+use ringslot_tests::s3::{rclone_folder, S3};
 use ringslot_tests::scripts::python;
 use ringslot_tests::server::TempDir;
 
@@ -74,9 +76,13 @@ fn the_image_finds_the_lines_that_it_changes() {
 
 /// Runs a program of tests/deploy as the first process of new namespaces, so that all its processes end with it.
 fn run_isolated(program: &str) {
-    let output = unshare()
-        .env("PATH", path_with_redis_tools())
-        .args(["--net", "--mount", "--pid", "--kill-child", "--mount-proc"])
+    run_by(unshare().arg("--net").env("PATH", path_with_redis_tools()), program);
+}
+
+/// Does the same with a call of `unshare` that has its network and its environment.
+fn run_by(unshare: &mut Command, program: &str) {
+    let output = unshare
+        .args(["--mount", "--pid", "--kill-child", "--mount-proc"])
         .arg(python())
         .arg(source("tests/deploy").join(program))
         .arg(Program::subject().path)
@@ -117,6 +123,20 @@ fn prometheus_scrapes_a_cluster_and_our_dashboard_and_rules_have_data() {
         installed(program);
     }
     run_isolated("monitoring.py");
+}
+
+#[test]
+#[ignore = "needs SeaweedFS, rclone, helm and Prometheus: make test-all"]
+fn the_timer_and_the_cron_job_keep_backups_in_s3() {
+    in_own_network(|| {
+        let (s3, authority) = (S3::start(), Authority::new("backups"));
+        let own = authority.issue("node");
+        let files = format!("{}:{}:{}", authority.cert_file, own.cert_file, own.key_file);
+        let path = format!("{}:{}", rclone_folder().display(), path_with_redis_tools().to_string_lossy());
+        // A further user namespace would have no rights in this network.
+        let mut unshare = Command::new(installed("unshare"));
+        run_by(unshare.envs(s3.environment()).env("PATH", path).env("TLS_FILES", files), "backups.py");
+    });
 }
 
 /// These tests need helm, which `make test-peers` installs.

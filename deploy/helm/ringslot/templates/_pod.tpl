@@ -1,4 +1,4 @@
-{{/* What the pods of the nodes and the pod of the rollback hook have in common. */}}
+{{/* What the pods of the nodes, of the backups and of the rollback hook have in common. */}}
 
 {{/*
 The first dictionary, with the keys of the second. Unlike `merge`, this takes false and 0. An empty text removes a key. So

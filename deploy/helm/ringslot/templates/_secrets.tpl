@@ -19,13 +19,19 @@
 {{- /* As a hash, a password needs no quoting. */}}
 {{- $lines = append $lines (printf "user default on #%s ~* &* +@all" (sha256sum $password)) }}
 {{- end }}
-{{- $_ := set .Values "_secret" (toJson (dict
+{{- $forBackups := dict }}
+{{- if (.Values.backup).to }}
+{{- $backupPassword := get $old "backup-password" | b64dec | default (randAlphaNum 48) }}
+{{- $forBackups = dict "backup-user" "ringslot-backup" "backup-password" $backupPassword }}
+{{- $lines = append $lines (printf "user ringslot-backup on #%s +psync +replconf +ping +info +cluster|nodes +client|setinfo" (sha256sum $backupPassword)) }}
+{{- end }}
+{{- $_ := set .Values "_secret" (toJson (merge $forBackups (dict
   "cluster-secret" $clusterSecret
   "monitor-user" "ringslot-monitor"
   "monitor-password" $monitorPassword
   "node-password" $nodePassword
   "password" $password
-  "secret.conf" (printf "%s\n" (join "\n" $lines)))) -}}
+  "secret.conf" (printf "%s\n" (join "\n" $lines))))) -}}
 {{- end -}}
 {{- get .Values "_secret" -}}
 {{- end }}
