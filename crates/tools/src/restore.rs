@@ -12,10 +12,11 @@
 //!    are written last, and only where they are missing.
 //! 5. A node can lose a key that it has acknowledged, as by eviction. So each node is asked for such [`losses`] at the end.
 
-mod abilities;
-mod large;
 mod losses;
+pub(crate) mod abilities;
+pub(crate) mod large;
 mod outcome;
+pub(crate) mod payloads;
 mod source;
 mod writer;
 
@@ -26,13 +27,14 @@ use crate::progress::Progress;
 use abilities::{Formats, Limits};
 use losses::Baseline;
 use outcome::Outcome;
+use payloads::Existing;
 use resp::Response;
 use source::Source;
 use std::collections::BTreeSet;
 use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use writer::{Existing, Target, Writers};
+use writer::{Target, Writers};
 
 /// Options of `ringslot restore`.
 #[derive(Debug, clap::Args)]

@@ -28,20 +28,24 @@ pub struct Limits {
 impl Formats {
     /// Asks a node. Redis 7.2 and all later servers read version 11.
     pub fn of(node: &mut Client) -> Result<Formats, Box<dyn Error>> {
-        let info = node.text(&["INFO", "server"])?;
+        Ok(Formats::of_info(&node.text(&["INFO", "server"])?))
+    }
+
+    /// Does the same with a node's reply to INFO.
+    pub fn of_info(info: &str) -> Formats {
         // Ringslot may announce any server, and reads the same with each.
         if info.lines().any(|line| line.starts_with("ringslot_version:")) {
-            return Ok(Formats { version: 11, is_valkey: false });
+            return Formats { version: 11, is_valkey: false };
         }
         let release = |field: &str| {
             let version = info.lines().find_map(|line| line.strip_prefix(field)).unwrap_or_default();
             let mut numbers = version.split('.').map(|number| number.trim().parse::<u32>().unwrap_or(0));
             (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
         };
-        Ok(Formats {
+        Formats {
             version: if release("redis_version:") >= (7, 2) { 11 } else { 10 },
             is_valkey: release("valkey_version:") >= (9, 0),
-        })
+        }
     }
 }
 

@@ -9,7 +9,7 @@
 //! 2. Commands cannot say when the key was used.
 
 use super::abilities::Limits;
-use super::writer::{now_ms, Existing};
+use super::payloads::{now_ms, Existing};
 use crate::client::Client;
 use crate::snapshot::hexadecimal;
 use commands::dump::pieces::Pieces;

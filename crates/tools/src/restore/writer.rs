@@ -11,10 +11,10 @@
 use super::abilities::{Formats, Limits};
 use super::large::{Failure, Large, Written};
 use super::outcome::Outcome;
+use super::payloads::{now_ms, Existing, Payloads};
 use crate::client::{Address, Client, Login};
 use crate::members::Primary;
-use rdb::file::{Entry, Usage, FIELD_EXPIRY, PRODUCERS};
-use rdb::{dump, kind, Encoder, ValueRef, FIRST_VALKEY_VERSION};
+use rdb::file::Entry;
 use resp::{write_command, Response};
 use slot::{Slot, SLOT_COUNT};
 use std::collections::{BTreeMap, HashMap};
@@ -22,7 +22,7 @@ use std::error::Error;
 use std::sync::mpsc::{channel, sync_channel, Receiver, Sender, SyncSender};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 /// A batch is sent when it has so many bytes.
 const BATCH: usize = 256 << 10;
@@ -30,10 +30,6 @@ const BATCH: usize = 256 << 10;
 const WAITING: usize = 2;
 /// After a batch of so many bytes, or with a large value, the file is read on only when the batch is written.
 const HEAVY: usize = 16 << 20;
-/// Bytes of a value that are encoded before its length is looked at.
-const STEP: usize = 1 << 20;
-/// The most bytes of the other arguments of RESTORE, besides key and payload.
-const OPTIONS: usize = 256;
 /// How long a key is tried again while its slot is moving or the cluster is not ok.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// How long to wait before keys are tried again.
@@ -42,13 +38,6 @@ const PAUSE: Duration = Duration::from_millis(20);
 const NOT_SERVED: &str = "its slot is on the move, or not served";
 /// Errors that pass.
 const PASSING: [&str; 4] = ["TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN"];
-
-/// What happens to keys that the target has already.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Existing {
-    Kept,
-    Replaced,
-}
 
 /// The nodes to write to.
 #[derive(Clone)]
@@ -93,9 +82,7 @@ struct Lane {
 pub struct Writers {
     target: Arc<Target>,
     lanes: Vec<Lane>,
-    /// The encoders are used again, because a new one costs more than most values.
-    encoder: Encoder,
-    valkey_encoder: Encoder,
+    payloads: Payloads,
     outcome: Outcome,
 }
 
@@ -110,12 +97,7 @@ impl Writers {
             Lane { batch: Batch::default(), batches, thread }
         };
         let lanes = (0..threads).map(start).collect();
-        let [encoder, valkey_encoder] = [target.reads_version, FIRST_VALKEY_VERSION].map(|version| {
-            let mut encoder = Encoder::new(version);
-            encoder.set_compresses(false);
-            encoder
-        });
-        Writers { target, lanes, encoder, valkey_encoder, outcome: Outcome::default() }
+        Writers { payloads: Payloads::new(target.reads_version), target, lanes, outcome: Outcome::default() }
     }
 
     /// Writes a key, soon. Fails if a thread has ended.
@@ -151,18 +133,11 @@ impl Writers {
 
     /// Returns the commands that write a key, or `None` if they would be too long for the target.
     fn item(&mut self, slot: Slot, entry: &Entry<'_>) -> Option<Item> {
-        let (value, target) = (entry.value.as_ref(), &self.target);
-        let command = |encoder: &mut Encoder, version: u16| {
-            let fits = |length| target.limits.allow([entry.key.len(), length, OPTIONS].into_iter());
-            Some(restore_command(entry, &payload(encoder, value, version, fits)?, target.existing))
-        };
-        let (command, for_valkey) = match self.encoder.kind(value) {
-            kind::HASH_EXPIRING | kind::HASH_EXPIRING_LISTPACK => (
-                command(&mut self.encoder, FIELD_EXPIRY)?,
-                Some(command(&mut self.valkey_encoder, FIRST_VALKEY_VERSION)?),
-            ),
-            kind::STREAM_4 => (command(&mut self.encoder, PRODUCERS)?, None),
-            _ => (command(&mut self.encoder, target.reads_version)?, None),
+        let Target { limits, existing, .. } = *self.target;
+        let command = self.payloads.command(entry, false, limits, existing)?;
+        let for_valkey = match self.payloads.differs_for_valkey(entry) {
+            true => Some(self.payloads.command(entry, true, limits, existing)?),
+            false => None,
         };
         Some(Item { slot, key: entry.key.to_vec(), command, for_valkey })
     }
@@ -193,47 +168,6 @@ impl Lane {
         let _ = end.recv();
         Ok(())
     }
-}
-
-/// Returns a value as DUMP does, with this version. Returns `None` as soon as its length no longer `fits`.
-fn payload(
-    encoder: &mut Encoder,
-    value: ValueRef<'_>,
-    version: u16,
-    fits: impl Fn(usize) -> bool,
-) -> Option<Vec<u8>> {
-    encoder.reset();
-    let mut payload = vec![encoder.number(value)];
-    while !encoder.step(value, STEP, &mut payload) {
-        if !fits(payload.len()) {
-            return None;
-        }
-    }
-    dump::seal(version, 0, &mut payload);
-    fits(payload.len()).then_some(payload)
-}
-
-/// Returns the command that writes a key with this payload.
-fn restore_command(entry: &Entry<'_>, value: &[u8], existing: Existing) -> Vec<u8> {
-    let expiry = entry.expiry.unwrap_or(0).to_string();
-    let (option, usage) = match entry.usage {
-        Usage::Unknown => ("", String::new()),
-        Usage::Idle(seconds) => ("IDLETIME", seconds.to_string()),
-        Usage::Frequency(counter) => ("FREQ", counter.to_string()),
-    };
-    let mut args = vec![&b"RESTORE"[..], entry.key, expiry.as_bytes(), value, b"ABSTTL"];
-    args.extend((existing == Existing::Replaced).then_some(&b"REPLACE"[..]));
-    if !option.is_empty() {
-        args.extend([option.as_bytes(), usage.as_bytes()]);
-    }
-    let mut command = Vec::with_capacity(value.len() + entry.key.len() + 128);
-    write_command(&mut command, args);
-    command
-}
-
-/// Returns the time in unix milliseconds.
-pub fn now_ms() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
 }
 
 /// The state of a thread.
