@@ -20,7 +20,7 @@ use std::io::Read;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use tools::{backup, check, export, init, kubernetes_zone, rebalance, restore, status};
+use tools::{backup, check, export, init, kubernetes_zone, mirror, rebalance, restore, status};
 
 const HELP: &str = "\
 Ringslot: a Redis-compatible cluster node.
@@ -34,6 +34,7 @@ Usage: ringslot [/path/to/ringslot.conf] [--directive value ...] [-]
        ringslot health [--ready]     (ask a node of this machine whether it is alive, or ready)
        ringslot backup [options]     (back up a cluster or a node to a directory)
        ringslot restore [options]    (restore a backup or an RDB file to a cluster or a node)
+       ringslot mirror [options]     (copy a running Redis, Valkey or Ringslot, and keep following it)
        ringslot export [options]     (export a node to an RDB file for Redis or Valkey)
        ringslot check file           (verify a configuration; verify or repair a backup, an RDB file or an AOF)
        ringslot rebalance [options]  (give each shard of a cluster its part of the slots)
@@ -52,7 +53,7 @@ Examples:
 ";
 
 /// The subcommands that `redis-server` does not have.
-const OWN: [&str; 12] = [
+const OWN: [&str; 13] = [
     "backup",
     "check",
     "cluster",
@@ -62,6 +63,7 @@ const OWN: [&str; 12] = [
     "health",
     "init",
     "kubernetes-zone",
+    "mirror",
     "rebalance",
     "restore",
     "status",
@@ -187,6 +189,8 @@ enum OwnCommand {
     Backup(backup::Options),
     /// Restore a backup or an RDB file to a cluster with any number of primaries, or to a standalone node
     Restore(restore::Options),
+    /// Copy a running Redis, Valkey or Ringslot to another one, and keep following it
+    Mirror(mirror::Options),
     /// Export a running node to an RDB file that Redis or Valkey can load
     Export(export::Options),
     /// Verify a backup, an RDB file or an AOF, show its contents, and repair it if asked; or verify a configuration file
@@ -219,6 +223,7 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
         OwnCommand::Health(options) => Ok(health::command::run(&options)),
         OwnCommand::Backup(options) => backup::run(&options),
         OwnCommand::Restore(options) => restore::run(&options),
+        OwnCommand::Mirror(options) => mirror::run(&options),
         OwnCommand::Export(options) => export::run(&options),
         OwnCommand::Check(options) => match options.configuration() {
             Some(file) => Ok(config_check::run(file, &mut Machine)),

@@ -9,13 +9,13 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::os::unix::ffi::OsStringExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 /// How long a node may be silent. A node that makes a snapshot sends a line feed each second.
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+pub const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 /// The longest password file that is read.
 const LONGEST_PASSWORD: u64 = 64 << 10;
 /// The environment variable that has the password for redis-cli, too.
@@ -70,19 +70,29 @@ pub struct Login {
     transport: Transport,
 }
 
+impl Login {
+    /// Returns a login. Without a password, nothing is sent.
+    pub fn new(user: Option<String>, password: Option<Vec<u8>>, transport: Transport) -> Login {
+        Login { user, password, transport }
+    }
+}
+
+/// Returns the first line of a file.
+pub fn read_password(path: &Path) -> Result<Vec<u8>, String> {
+    let in_file = |error| format!("cannot read the password in {}: {error}", path.display());
+    let mut line = Vec::new();
+    let file = File::open(path).map_err(in_file)?;
+    BufReader::new(file.take(LONGEST_PASSWORD)).read_until(b'\n', &mut line).map_err(in_file)?;
+    config::lines::check(&line).map_err(|why| in_file(io::Error::other(why)))?;
+    let password = config::lines::split(&line).next().unwrap_or_default();
+    Ok(password.to_vec())
+}
+
 impl Access {
     /// Returns the login that the options describe. Fails if one of their files cannot be used, or if a user has no password.
     pub fn login(&self) -> Result<Login, Box<dyn Error>> {
         let password = match &self.password_file {
-            Some(path) => {
-                let in_file = |error| format!("cannot read the password in {}: {error}", path.display());
-                let mut line = Vec::new();
-                let file = File::open(path).map_err(in_file)?;
-                BufReader::new(file.take(LONGEST_PASSWORD)).read_until(b'\n', &mut line).map_err(in_file)?;
-                config::lines::check(&line).map_err(|why| in_file(io::Error::other(why)))?;
-                let password = config::lines::split(&line).next().unwrap_or_default();
-                Some(password.to_vec())
-            }
+            Some(path) => Some(read_password(path)?),
             None => std::env::var_os(PASSWORD_VARIABLE).map(OsString::into_vec),
         };
         let password = password.filter(|password| !password.is_empty());
@@ -100,14 +110,26 @@ impl Access {
 pub struct Client {
     address: Address,
     stream: BufReader<Stream>,
+    /// How long the node may be silent.
+    patience: Duration,
 }
 
 impl Client {
     /// Connects and logs in.
     pub fn connect(address: &Address, login: &Login) -> Result<Client, Box<dyn Error>> {
+        Client::connect_within(address, login, ANSWER_WITHIN)
+    }
+
+    /// Does the same for a connection that waits only so long for a reply.
+    pub fn connect_within(
+        address: &Address,
+        login: &Login,
+        patience: Duration,
+    ) -> Result<Client, Box<dyn Error>> {
         let stream = open(address, &login.transport)
             .map_err(|error| format!("cannot connect to {address}: {error}"))?;
-        let mut client = Client { address: address.clone(), stream: BufReader::new(stream) };
+        let mut client = Client { address: address.clone(), stream: BufReader::new(stream), patience };
+        client.set_patience(patience)?;
         if let Some(password) = &login.password {
             let mut args = vec![&b"AUTH"[..]];
             args.extend(login.user.as_ref().map(String::as_bytes));
@@ -163,9 +185,31 @@ impl Client {
         read_response(&mut self.stream).map_err(|error| self.lost(&error))
     }
 
+    /// Does the same, and takes a string of any length, such as the reply to DUMP.
+    pub fn read_any_length(&mut self) -> Result<Response, Box<dyn Error>> {
+        read_any_length(&mut self.stream).map_err(|error| self.lost(&error))
+    }
+
+    /// Reads the bytes that come within the patience, and returns how many they are.
+    pub fn receive(&mut self, into: &mut [u8]) -> Result<usize, Box<dyn Error>> {
+        match self.stream.read(into) {
+            Ok(0) => Err(self.lost(&io::ErrorKind::UnexpectedEof.into())),
+            Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {
+                Ok(0)
+            }
+            read => read.map_err(|error| self.lost(&error)),
+        }
+    }
+
+    /// Sets how long the node may be silent.
+    pub fn set_patience(&mut self, patience: Duration) -> Result<(), Box<dyn Error>> {
+        self.patience = patience;
+        Ok(self.stream.get_ref().socket().set_read_timeout(Some(patience))?)
+    }
+
     fn lost(&self, error: &io::Error) -> Box<dyn Error> {
         let why = match error.kind() {
-            io::ErrorKind::WouldBlock => format!("no answer within {} s", ANSWER_WITHIN.as_secs()),
+            io::ErrorKind::WouldBlock => format!("no answer within {} s", self.patience.as_secs()),
             _ => error.to_string(),
         };
         format!("the connection to {} is lost: {why}", self.address).into()
@@ -177,6 +221,24 @@ impl Client {
     }
 }
 
+fn read_any_length(stream: &mut impl BufRead) -> io::Result<Response> {
+    match stream.fill_buf() {
+        Ok([b'$', ..]) => {}
+        Ok(_) => return read_response(stream),
+        Err(error) if error.kind() == io::ErrorKind::Interrupted => return read_any_length(stream),
+        Err(error) => return Err(error),
+    }
+    let mut text = Vec::new();
+    stream.take(32).read_until(b'\n', &mut text)?;
+    let length =
+        text[1..].strip_suffix(b"\r\n").and_then(resp::parse_integer).ok_or(resp::BadResponse::NoNumber)?;
+    let Ok(length) = u64::try_from(length) else { return Ok(Response::Null) };
+    text.clear();
+    stream.take(length).read_to_end(&mut text)?;
+    stream.read_exact(&mut [0; 2])?;
+    Ok(Response::Text(text))
+}
+
 fn open(address: &Address, transport: &Transport) -> io::Result<Stream> {
     let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
     for found in (address.host.as_str(), address.port).to_socket_addrs()? {
@@ -186,9 +248,7 @@ fn open(address: &Address, transport: &Transport) -> io::Result<Stream> {
                 stream.set_write_timeout(Some(ANSWER_WITHIN))?;
                 // A plain port may take a handshake for the beginning of a command, and wait for its end.
                 stream.set_read_timeout(Some(CONNECT_WITHIN))?;
-                let ready = transport.begin(stream, &address.host)?;
-                ready.socket().set_read_timeout(Some(ANSWER_WITHIN))?;
-                return Ok(ready);
+                return transport.begin(stream, &address.host);
             }
             Err(error) => last = error,
         }

@@ -80,6 +80,21 @@ impl KeyReader {
         KeyReader { file: self.file.leave_out(known), ..self }
     }
 
+    /// Returns what was left out so far.
+    pub fn left_out(&self) -> Option<&LeftOut> {
+        self.file.left_out()
+    }
+
+    /// Returns the database and the name of the key at which reading has failed, if they are known.
+    pub fn refused_key(&self) -> Option<(u64, &[u8])> {
+        self.file.refused_key()
+    }
+
+    /// Returns the slots that were still moving to the writer of the file.
+    pub fn importing(&self) -> &SlotSet {
+        &self.importing
+    }
+
     /// Reads the next bytes. After an error the reader must not be used again.
     pub fn handle_bytes(&mut self, bytes: &[u8], visit: &mut Visit<'_>) -> Result<(), Stop> {
         let KeyReader { file, value, importing } = self;

@@ -7,6 +7,7 @@
 //!     export    node  --> snapshot --> an RDB file --> rdb_writer, if it has to be of another version
 //!     backup    nodes --> snapshot --> an RDB file for each primary, and a manifest
 //!     restore   a backup or a snapshot --> key_reader, native_reader --> RESTORE --> nodes
+//!     mirror    nodes --> a snapshot and the stream behind it, or SCAN and DUMP --> other nodes
 //!     rebalance, drain: nodes --> a plan --> CLUSTER MIGRATESLOTS --> nodes
 //! ```
 //!
@@ -24,6 +25,7 @@ mod input;
 mod key_reader;
 pub mod kubernetes_zone;
 mod members;
+pub mod mirror;
 mod native_reader;
 mod output;
 mod progress;

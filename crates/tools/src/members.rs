@@ -51,6 +51,11 @@ impl Primary {
         std::iter::once(self.id.as_str()).chain(self.replicas.iter().map(|(id, _)| id.as_str()))
     }
 
+    /// Returns whether the node has to be asked. A failed node without slots has been replaced, and has nothing that is needed.
+    pub fn is_needed(&self) -> bool {
+        !self.has_failed || !self.slots.is_empty()
+    }
+
     /// Returns whether the node may have keys.
     pub fn has_or_gets_slots(&self) -> bool {
         !self.slots.is_empty() || !self.arriving.is_empty()
@@ -97,6 +102,14 @@ fn by_whole_nodes(client: &mut Client, text: String) -> Result<String, Box<dyn E
     client.text(&["CLUSTER", "NODES"])
 }
 
+/// Returns what a primary says about itself in a reply to CLUSTER NODES, or `None` if the node is no primary.
+pub fn own(text: &str, asked: &Address) -> Option<Primary> {
+    primary(
+        &text.lines().filter_map(ListedNode::parse).find(|node| node.flags.has(NodeFlags::MYSELF))?,
+        asked,
+    )
+}
+
 /// Returns the slots of a cluster node, or those of its primary if it is a replica.
 pub fn slots_of_shard(client: &mut Client) -> Result<SlotSet, Box<dyn Error>> {
     let text = client.text(&["CLUSTER", "NODES"])?;
@@ -116,8 +129,7 @@ pub fn ask_all(seed: &mut Client, login: &Login) -> Result<Option<Vec<Primary>>,
     loop {
         let Some(known) = primaries(seed)? else { return Ok(None) };
         let mut all = Vec::new();
-        // A failed node without slots has been replaced, and has nothing that is needed.
-        for primary in known.into_iter().filter(|one| !one.has_failed || !one.slots.is_empty()) {
+        for primary in known.into_iter().filter(Primary::is_needed) {
             let mut client = Client::connect(&primary.address, login)?;
             let seen = primaries(&mut client)?.unwrap_or_default();
             let own = seen.into_iter().find(|one| one.is_myself);

@@ -12,9 +12,9 @@
 //!    are written last, and only where they are missing.
 //! 5. A node can lose a key that it has acknowledged, as by eviction. So each node is asked for such [`losses`] at the end.
 
-mod losses;
 pub(crate) mod abilities;
 pub(crate) mod large;
+mod losses;
 mod outcome;
 pub(crate) mod payloads;
 mod source;

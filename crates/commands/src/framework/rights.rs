@@ -154,7 +154,7 @@ impl acl::Call for Call<'_> {
 
 /// Calls `f` with the index of each key of a command, and with what this call does with the key.
 #[inline]
-pub(crate) fn for_each_key_with_flags(row: &Command, args: Args<'_>, mut f: impl FnMut(usize, KeyFlags)) {
+pub fn for_each_key_with_flags(row: &Command, args: Args<'_>, mut f: impl FnMut(usize, KeyFlags)) {
     match row.keys {
         [only] if only.flags.has(NOT_KEY) => {}
         [only] => {

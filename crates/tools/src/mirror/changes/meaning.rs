@@ -1,0 +1,227 @@
+//! What a command of a replication stream, or a keyspace event, means for the mirror. There is no I/O here.
+
+use super::expiries::Part;
+use crate::mirror::key::Key;
+use commands::table::KeyFlags;
+use commands::{Command, Table};
+use resp::{parse_integer, Args, Response};
+use slot::{Slot, SlotRange, SlotSet};
+
+pub enum Meaning<'a> {
+    Write(Write<'a>),
+    Select(u64),
+    Multi,
+    Exec,
+    /// Any key of these slots may have changed.
+    Slots(Box<SlotSet>),
+    /// Functions or indexes have changed.
+    Definitions,
+    /// The command changes no data.
+    Nothing,
+    /// The effect of the command is unknown.
+    Unknown,
+}
+
+/// A command that changes keys.
+#[derive(Clone, Copy)]
+pub struct Write<'a> {
+    pub args: Args<'a>,
+    row: &'static Command,
+}
+
+fn number(text: Option<&[u8]>) -> Option<u64> {
+    parse_integer(text?)?.try_into().ok()
+}
+
+pub fn of_command(args: Args<'_>) -> Meaning<'_> {
+    let is_script = |row: &Command| matches!(row.name, "eval" | "evalsha" | "fcall");
+    let changes_keys =
+        |row: &Command| (row.is_write() || row.name == "pfcount") && row.first_key(args).is_some();
+    match Table::standard().find(args) {
+        Some((_, row)) if changes_keys(row) && !is_script(row) && !row.name.starts_with("ft.") => {
+            return Meaning::Write(Write { args, row })
+        }
+        _ => {}
+    }
+    let slot = |at: usize| Slot::new(number(args.try_get(at))?.try_into().ok()?);
+    let slots = |ranges: Option<Vec<SlotRange>>| match ranges {
+        Some(ranges) => Meaning::Slots(Box::new(ranges.into_iter().flat_map(SlotRange::slots).collect())),
+        None => Meaning::Slots(Box::new(SlotSet::full())),
+    };
+    match &args.get(0).to_ascii_lowercase()[..] {
+        b"multi" => Meaning::Multi,
+        b"exec" => Meaning::Exec,
+        b"select" => number(args.try_get(1)).map_or(Meaning::Unknown, Meaning::Select),
+        b"flushall" | b"flushdb" | b"swapdb" | b"sflush" => slots(None),
+        b"trimslots" => {
+            slots((3..args.len()).step_by(2).map(|at| SlotRange::new(slot(at)?, slot(at + 1)?)).collect())
+        }
+        b"cluster" if args.try_get(1).is_some_and(|word| word.eq_ignore_ascii_case(b"flushslot")) => {
+            slots(slot(2).map(|slot| vec![SlotRange::one(slot)]))
+        }
+        b"ping" | b"replconf" | b"publish" | b"spublish" | b"script" | b"cluster" => Meaning::Nothing,
+        // Suggestions are keys of a type that Ringslot lacks.
+        b"ft.sugadd" => Meaning::Unknown,
+        name if name == b"function" || name.starts_with(b"ft.") || name.starts_with(b"_ft.") => {
+            Meaning::Definitions
+        }
+        _ => Meaning::Unknown,
+    }
+}
+
+/// Returns the key that a keyspace event has changed, and whether the event is a deletion.
+pub fn of_event(args: Args<'_>) -> Option<(Key, bool)> {
+    let (channel, message) = (args.try_get(2)?, args.try_get(3)?);
+    let (head, subject) = channel.split_at(channel.iter().position(|&byte| byte == b':')? + 1);
+    let (database, name, event) = match head.strip_prefix(b"__keyspace@") {
+        Some(database) => (database, subject, message),
+        None => (head.strip_prefix(b"__keyevent@")?, message, subject),
+    };
+    let key = Key::new(number(database.strip_suffix(b"__:"))?, name);
+    (event != b"keymiss").then_some((key, matches!(event, b"del" | b"expired" | b"hexpired" | b"evicted")))
+}
+
+impl<'a> Write<'a> {
+    /// Calls `each` with each key, and with whether the command may change it.
+    pub fn for_each_key(self, mut each: impl FnMut(&'a [u8], bool)) {
+        commands::rights::for_each_key_with_flags(self.row, self.args, |at, flags| {
+            each(self.args.get(at), !flags.has(KeyFlags::RO))
+        });
+    }
+
+    /// Returns whether expiry and eviction cause this command, so that it shows no writer.
+    pub fn is_deletion(self) -> bool {
+        matches!(self.row.name, "del" | "unlink" | "hdel")
+    }
+
+    /// Returns the command for a single key and how many arguments each key has, if the keys do not depend on each other.
+    pub fn divided(self) -> Option<(&'static [u8], usize)> {
+        match self.row.name {
+            "del" | "unlink" => Some((b"UNLINK", 1)),
+            "mset" | "msetnx" if self.args.len() % 2 == 1 => Some((b"SET", 2)),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the result does not depend on the old value.
+    pub fn overwrites(self) -> bool {
+        self.row.name == "set" && self.option(3, &["XX", "KEEPTTL", "IFEQ", "IFDEQ"]).is_none()
+    }
+
+    /// Returns the key that the command makes in another database.
+    pub fn other_database(self) -> Option<Key> {
+        let (name, database) = match self.row.name {
+            "move" => (1, 2),
+            "copy" => (2, self.option(3, &["DB"])? + 1),
+            _ => return None,
+        };
+        Some(Key::new(number(self.args.try_get(database))?, self.args.get(name)))
+    }
+
+    /// Returns whether the command has the same effect on the target, given equal values of its keys.
+    pub fn can_be_replayed(self, is_between_ringslots: bool) -> bool {
+        match self.row.name {
+            // SORT may read keys that it does not name. The others have relative times, which Redis before 7.0 sends.
+            "sort" | "expire" | "pexpire" | "setex" | "psetex" => false,
+            "set" => self.option(3, &["EX", "PX"]).is_none(),
+            "move" | "copy" => self.other_database().is_none(),
+            // The modules for JSON and sketches differ between servers in their paths, defaults and random numbers.
+            name => is_between_ringslots || !name.contains('.'),
+        }
+    }
+
+    /// Returns the expiry that the command gives to its keys or their fields. An unknown time is `u64::MAX`.
+    pub fn expiry(self) -> Option<(Part, u64)> {
+        let time = |at: usize| number(self.args.try_get(at)).unwrap_or(u64::MAX);
+        match self.row.name {
+            "pexpireat" => Some((Part::Key, time(2))),
+            "hpexpireat" => Some((Part::Field, time(2))),
+            "set" => match self.option(3, &["PXAT"]) {
+                Some(at) => Some((Part::Key, time(at + 1))),
+                None => self.option(3, &["EXAT"]).map(|_| (Part::Key, u64::MAX)),
+            },
+            "restore" | "restore-asking" => match self.args.get(3).first() {
+                Some(rdb::kind::HASH_EXPIRING_DRAFT..=rdb::kind::HASH_EXPIRING_LISTPACK) => {
+                    Some((Part::Field, u64::MAX))
+                }
+                _ => (time(2) > 0)
+                    .then(|| (Part::Key, self.option(4, &["ABSTTL"]).map_or(u64::MAX, |_| time(2)))),
+            },
+            "expireat" | "getex" | "msetex" | "increx" => Some((Part::Key, u64::MAX)),
+            "hexpire" | "hpexpire" | "hexpireat" | "hsetex" | "hgetex" => Some((Part::Field, u64::MAX)),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the second key gets the expiries of the first.
+    pub fn passes_expiry_on(self) -> bool {
+        matches!(self.row.name, "rename" | "renamenx" | "copy")
+    }
+
+    /// Returns whether the command depends on a field of a hash that was missing, as far as the target's reply tells.
+    pub fn may_have_missed_field(self, reply: &Response) -> bool {
+        match (self.row.name, reply) {
+            ("hincrby", Response::Integer(sum)) => parse_integer(self.args.get(3)) == Some(*sum),
+            (
+                "hexpire" | "hpexpire" | "hexpireat" | "hpexpireat" | "hpersist" | "hgetex",
+                Response::Array(fields),
+            ) => fields.iter().any(|field| matches!(field, Response::Integer(-2) | Response::Null)),
+            ("hsetex", _) => self.option(2, &["KEEPTTL", "FXX", "XX"]).is_some(),
+            (name, _) => name == "hincrbyfloat",
+        }
+    }
+
+    /// Returns the place of the first of these words, from an argument on.
+    fn option(self, from: usize, words: &[&str]) -> Option<usize> {
+        (from..self.args.len())
+            .find(|&at| words.iter().any(|word| self.args.get(at).eq_ignore_ascii_case(word.as_bytes())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use resp::OwnedBatch;
+
+    fn words(text: &str) -> OwnedBatch {
+        OwnedBatch::of(&text.split(' ').collect::<Vec<_>>())
+    }
+
+    fn ask<T>(command: &str, question: impl Fn(Write<'_>) -> T) -> T {
+        match of_command(words(command).args(0)) {
+            Meaning::Write(write) => question(write),
+            _ => panic!("{command} is no write"),
+        }
+    }
+
+    #[test]
+    fn only_commands_with_a_sure_effect_are_replayed() {
+        for command in ["SET k EX PXAT 5", "COPY a b", "XGROUP CREATE s g 0", "PFCOUNT h", "VREM v e"] {
+            assert!(ask(command, |write| write.can_be_replayed(false)), "{command}");
+        }
+        for command in
+            ["SET k v EX 5", "COPY a b DB 1", "MOVE a 1", "SORT a STORE b", "JSON.DEL j $.a", "BF.ADD f e"]
+        {
+            assert!(!ask(command, |write| write.can_be_replayed(false)), "{command}");
+        }
+        for command in ["EVAL x 1 k", "TS.ADD t 1 1", "SELECT x"] {
+            assert!(matches!(of_command(words(command).args(0)), Meaning::Unknown), "{command}");
+        }
+    }
+
+    #[test]
+    fn expiries_are_found_among_the_options() {
+        assert_eq!(ask("SET k PXAT NX pxat 7", |write| write.expiry()), Some((Part::Key, 7)));
+        assert_eq!(ask("RESTORE k 7 x ABSTTL", |write| write.expiry()), Some((Part::Key, 7)));
+        assert_eq!(ask("RESTORE k 0 x", |write| write.expiry()), None);
+        assert_eq!(ask("HPEXPIREAT k 7 FIELDS 1 f", |write| write.expiry()), Some((Part::Field, 7)));
+    }
+
+    #[test]
+    fn both_kinds_of_events_name_their_key() {
+        let event = |text: &str| of_event(words(text).args(0));
+        assert_eq!(event("pmessage p __keyspace@3__:a:b set"), Some((Key::new(3, b"a:b"), false)));
+        assert_eq!(event("pmessage p __keyevent@0__:expired a"), Some((Key::new(0, b"a"), true)));
+        assert_eq!([event("pmessage p __keyevent@0__:keymiss a"), event("pong ")], [None, None]);
+    }
+}

@@ -1,0 +1,257 @@
+//! Sends a batch of the source's commands to the target, and tells the tracker which keys have to be dumped instead.
+//!
+//! 1. No command is sent again. After an error or a redirect, its keys are dumped, and so are the keys that later commands of the
+//!    batch have made from them.
+//! 2. Before a command on a key that [may expire](super::expiries), PTTL shows whether the target still has the key.
+//! 3. The commands of a transaction stay in one as long as the target can run them together.
+
+use super::expiries::{Expiries, Part};
+use super::meaning::{self, Meaning, Write};
+use super::stream::Commands;
+use crate::mirror::fault::{Fault, Step};
+use crate::mirror::key::Key;
+use crate::mirror::marker;
+use crate::mirror::nodes::{Pipeline, Side};
+use crate::mirror::tracker::{Tracker, Verdict};
+use resp::{write_command, Response};
+use slot::{Slot, SlotSet};
+use std::time::Instant;
+
+/// What a batch is replayed with.
+pub struct Replay<'a> {
+    pub target: &'a mut Side,
+    pub tracker: &'a mut Tracker,
+    pub expiries: &'a mut Expiries,
+    /// The slots of the stream's primary. Writes to other slots are the steps of a migration.
+    pub slots: &'a SlotSet,
+    /// A time of the source's clock before the first command has run there.
+    pub since_ms: u64,
+    pub is_from_ringslot: bool,
+}
+
+/// What a batch has had.
+#[derive(Default)]
+pub struct Seen {
+    pub writes: u64,
+    /// A key that a client of the source has written.
+    pub written: Option<Key>,
+    pub has_definitions: bool,
+}
+
+/// Keys with the same place can be in one command or transaction of the target.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Place {
+    node: usize,
+    database: u64,
+    slot: Option<Slot>,
+}
+
+/// A write of the batch.
+#[derive(Clone, Copy)]
+struct Sent<'c> {
+    write: Write<'c>,
+    database: u64,
+    offset: u64,
+}
+
+enum Tag<'c> {
+    TimeToLive,
+    Whole(Sent<'c>),
+    /// The part of a divided command for this key.
+    Part(u64, &'c [u8]),
+}
+
+#[derive(Default)]
+struct Outgoing<'c> {
+    pipeline: Pipeline<Tag<'c>>,
+    is_in_transaction: bool,
+    /// The place of the transaction that is open in the pipeline.
+    open: Option<Place>,
+}
+
+impl<'c> Outgoing<'c> {
+    fn push(&mut self, place: Place, tag: Tag<'c>) -> &mut Vec<u8> {
+        if self.is_in_transaction && self.open.replace(place) != Some(place) {
+            self.pipeline.begin(place.node, place.database);
+        }
+        self.pipeline.push(place.node, place.database, tag)
+    }
+
+    fn end_transaction(&mut self) {
+        self.pipeline.end();
+        (self.is_in_transaction, self.open) = (false, None);
+    }
+}
+
+impl Replay<'_> {
+    /// Makes the keys of keyspace events due.
+    pub fn events(self, events: &Commands) -> Seen {
+        let mut seen = Seen::default();
+        for (key, is_deletion) in
+            (0..events.count()).filter_map(|index| meaning::of_event(events.args(index)))
+        {
+            seen.writes += 1;
+            if !is_deletion {
+                seen.written.get_or_insert_with(|| key.clone());
+            }
+            doubt(self.tracker, self.slots, key);
+        }
+        seen
+    }
+
+    /// Replays commands. `database` is the one that the stream has selected. Fails at a command whose effect is unknown.
+    pub fn commands(mut self, commands: &Commands, database: &mut u64) -> Step<Seen> {
+        let (mut outgoing, mut seen) = (Outgoing::default(), Seen::default());
+        for index in 0..commands.count() {
+            let args = commands.args(index);
+            match meaning::of_command(args) {
+                Meaning::Write(write) => {
+                    seen.writes += 1;
+                    if seen.written.is_none() && !write.is_deletion() {
+                        write.for_each_key(|name, _| seen.written = Some(Key::new(*database, name)));
+                    }
+                    let sent = Sent { write, database: *database, offset: commands.offset(index) };
+                    self.plan(sent, commands.bytes(index), &mut outgoing);
+                }
+                Meaning::Select(selected) => *database = selected,
+                Meaning::Multi => outgoing.is_in_transaction = true,
+                Meaning::Exec => outgoing.end_transaction(),
+                Meaning::Slots(mut slots) => {
+                    slots.intersect_with(self.slots);
+                    self.tracker.doubt_slots(&slots);
+                }
+                Meaning::Definitions => seen.has_definitions = true,
+                Meaning::Nothing => {}
+                Meaning::Unknown => {
+                    let key = Key::new(*database, args.try_get(1).unwrap_or_default());
+                    let name = args.get(0).escape_ascii();
+                    return Err(Fault::Fatal(format!(
+                        "Cannot carry {key}: the mirror does not know the effect of {name}."
+                    )));
+                }
+            }
+        }
+        self.send(outgoing.pipeline);
+        Ok(seen)
+    }
+
+    /// Returns the verdict for a key, and its place in the target.
+    fn judge(&self, sent: Sent<'_>, name: &[u8]) -> (Verdict, Place) {
+        let (slot, database) = (slot::slot_of(name), sent.database);
+        let verdict = match self.slots.contains(slot) {
+            false => Verdict::Skip,
+            true if marker::is_its_key(database, name) => Verdict::Dump,
+            true => self.tracker.verdict(slot, database, name, sent.offset),
+        };
+        let node = self.target.home(slot);
+        (verdict, Place { node, database, slot: (!self.target.nodes()[node].crosses_slots).then_some(slot) })
+    }
+
+    fn plan<'c>(&mut self, sent: Sent<'c>, bytes: &[u8], outgoing: &mut Outgoing<'c>) {
+        let write = sent.write;
+        let (mut first, mut are_alike, mut are_skipped) = (None, true, true);
+        write.for_each_key(|name, _| {
+            let judged = self.judge(sent, name);
+            are_alike &= *first.get_or_insert(judged) == judged;
+            are_skipped &= judged.0 == Verdict::Skip;
+        });
+        match (first, write.divided()) {
+            _ if are_skipped && write.other_database().is_none() => {}
+            (Some((Verdict::Replay, place)), _) if are_alike && self.can_take(place, write) => {
+                self.watch_expiry(write, place, outgoing);
+                outgoing.push(place, Tag::Whole(sent)).extend_from_slice(bytes);
+            }
+            (_, Some((command, width))) => {
+                for at in (1..write.args.len()).step_by(width) {
+                    let name = write.args.get(at);
+                    let part = [command, name, write.args.get(at + width - 1)];
+                    match self.judge(sent, name) {
+                        (Verdict::Replay, place) => write_command(
+                            outgoing.push(place, Tag::Part(sent.database, name)),
+                            &part[..=width],
+                        ),
+                        (Verdict::Skip, _) => {}
+                        (Verdict::Dump, _) => self.tracker.doubt_key(Key::new(sent.database, name)),
+                    }
+                }
+            }
+            _ => doubt_results(self.tracker, self.slots, sent),
+        }
+    }
+
+    fn can_take(&self, place: Place, write: Write<'_>) -> bool {
+        let node = &self.target.nodes()[place.node];
+        write.can_be_replayed(self.is_from_ringslot && node.is_ringslot)
+            && node.limits.allow((0..write.args.len()).map(|at| write.args.get(at).len()))
+    }
+
+    /// Rule 2. Also notes the expiries that the write sets.
+    fn watch_expiry(&mut self, write: Write<'_>, place: Place, outgoing: &mut Outgoing<'_>) {
+        let (reads, expiry) = (!write.overwrites() && write.divided().is_none(), write.expiry());
+        write.for_each_key(|name, _| {
+            if reads && self.expiries.may_expire_after(name, Part::Key, self.since_ms) {
+                write_command(outgoing.push(place, Tag::TimeToLive), [b"PTTL", name]);
+            }
+            if let Some((part, at_ms)) = expiry {
+                self.expiries.note(name, part, at_ms);
+            }
+        });
+        if write.passes_expiry_on() {
+            self.expiries.inherit(write.args.get(1), write.args.get(2));
+        }
+    }
+
+    /// Sends the commands, and judges their replies.
+    fn send(self, pipeline: Pipeline<Tag<'_>>) {
+        let Replay { target, tracker, expiries, slots, since_ms, .. } = self;
+        // The shortest time to live among the keys of the next write.
+        let mut shortest_ms: Option<i64> = None;
+        let (began, mut has_doubts) = (Instant::now(), false);
+        pipeline.run(target, |tag, reply| match (tag, &reply) {
+            (Tag::TimeToLive, Response::Integer(-1)) => {}
+            (Tag::TimeToLive, Response::Integer(ms)) => {
+                shortest_ms = Some(shortest_ms.unwrap_or(*ms).min(*ms))
+            }
+            (Tag::TimeToLive, _) => shortest_ms = Some(0),
+            (Tag::Part(database, name), Response::Error(_)) => {
+                tracker.doubt_key(Key::new(database, name));
+                has_doubts = true;
+            }
+            (Tag::Part(..), _) => {}
+            (Tag::Whole(sent @ Sent { write, database, offset }), _) => {
+                // The key may have expired between PTTL and the write.
+                let mut is_in_doubt =
+                    shortest_ms.take().is_some_and(|ms| ms <= began.elapsed().as_millis() as i64 + 2)
+                        || matches!(reply, Response::Error(_))
+                        || write.may_have_missed_field(&reply)
+                            && expiries.may_expire_after(write.args.get(1), Part::Field, since_ms);
+                if has_doubts {
+                    write.for_each_key(|name, _| {
+                        is_in_doubt |=
+                            tracker.verdict(slot::slot_of(name), database, name, offset) != Verdict::Replay
+                    });
+                }
+                if is_in_doubt {
+                    doubt_results(tracker, slots, sent);
+                    has_doubts = true;
+                }
+            }
+        });
+    }
+}
+
+/// Makes the keys due that a write may have changed.
+fn doubt_results(tracker: &mut Tracker, slots: &SlotSet, sent: Sent<'_>) {
+    sent.write.for_each_key(|name, is_changed| {
+        if is_changed {
+            doubt(tracker, slots, Key::new(sent.database, name));
+        }
+    });
+    sent.write.other_database().into_iter().for_each(|key| doubt(tracker, slots, key));
+}
+
+fn doubt(tracker: &mut Tracker, slots: &SlotSet, key: Key) {
+    if slots.contains(key.slot()) {
+        tracker.doubt_key(key);
+    }
+}

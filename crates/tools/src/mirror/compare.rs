@@ -1,0 +1,74 @@
+//! `ringslot mirror --compare`: tells how the target differs from the source, and writes nothing.
+
+use super::copy::{Compared, Sweep};
+use super::definitions::Definitions;
+use super::fault::{Fault, Step};
+use super::nodes::Side;
+use super::report::say;
+use crate::members::{ranges, AGREE_WITHIN, PAUSE};
+use slot::SlotSet;
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+use std::time::Instant;
+
+/// How many differences are named.
+const NAMED: u64 = 100;
+
+pub fn run(mut source: Side, mut target: Side, skips_indexes: bool) -> Step<ExitCode> {
+    survey_at_rest(&mut source)?;
+    survey_at_rest(&mut target)?;
+    source.refuse_same(&target)?;
+    let (mut keys, mut differences) = (0, 0);
+    let mut tell = |difference: &str| {
+        differences += 1;
+        if differences <= NAMED {
+            say(difference);
+        }
+    };
+    let (_, changes) = Definitions::new(skips_indexes).compare(&mut source, &mut target)?;
+    let subjects: BTreeSet<_> =
+        changes.into_iter().map(|change| (change.subject, change.is_surplus)).collect();
+    for (subject, is_surplus) in subjects {
+        tell(&format!(
+            "the {subject} is {} in the target",
+            if is_surplus { "only" } else { "missing or different" }
+        ));
+    }
+    let mut sweep = Sweep::new(&source, &target, &SlotSet::full());
+    while let Some(compared) = sweep.step(&mut source, &mut target, &SlotSet::full())? {
+        keys += compared.len();
+        for Compared { key, result } in compared {
+            if let (_, Some(difference)) = result? {
+                tell(&format!("{key} {difference}"));
+            }
+        }
+    }
+    survey_at_rest(&mut source)?;
+    survey_at_rest(&mut target)?;
+    match differences {
+        0 => say(&format!("Compared {keys} keys: both sides are equal.")),
+        _ => say(&format!("Compared {keys} keys. Differences: {differences}.")),
+    }
+    Ok(if differences == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Surveys a side. Fails if slots move or have moved, because a comparison may miss their keys.
+fn survey_at_rest(side: &mut Side) -> Step {
+    let began = Instant::now();
+    loop {
+        match side.survey() {
+            Ok(changes) if changes.moved.is_empty() => return Ok(()),
+            Ok(changes) => {
+                let slots = ranges(&changes.moved);
+                return Err(Fault::Fatal(format!(
+                    "The slots {slots} of the {} change their node: compare later.",
+                    side.name
+                )));
+            }
+            Err(fault) if began.elapsed() > AGREE_WITHIN => {
+                return Err(Fault::Fatal(format!("The {}: {fault}", side.name)))
+            }
+            Err(_) => std::thread::sleep(PAUSE),
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! Copies whole keys: from a snapshot, one by one with DUMP, or all that differ in some slots.
+
+mod census;
+mod copier;
+mod dumps;
+mod equality;
+mod load;
+mod sweep;
+
+pub use copier::Copier;
+pub use load::Load;
+pub use sweep::{Compared, Sweep};

@@ -1,0 +1,202 @@
+//! Writes and deletes whole keys in the target. That may be repeated, so a key that fails for a passing reason becomes due.
+
+use super::dumps::{self, Dump};
+use super::equality::has_only_expired_fields;
+use crate::mirror::changes::Expiries;
+use crate::mirror::fault::{Fault, Step, LOST};
+use crate::mirror::key::Key;
+use crate::mirror::marker;
+use crate::mirror::nodes::{Pipeline, Side};
+use crate::mirror::tracker::Tracker;
+use crate::restore::large::{Failure, Large, Written};
+use crate::restore::payloads::{now_ms, Existing, Payloads};
+use rdb::file::{Entry, Usage};
+use resp::{write_command, Response};
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+/// The pipeline is sent when it has so many bytes.
+const BATCH: usize = 1 << 20;
+/// The memory for the keys that are due or were dumped.
+const TRACKED_BYTES: usize = 24 << 20;
+/// How many due keys are taken at once.
+const DUE_AT_ONCE: usize = 2000;
+/// A key rests after a dump, so that its dumps have at most so many bytes in a millisecond.
+const BYTES_PER_MS: u64 = 5000;
+/// The rest after a dump that has failed.
+const RETRY_MS: u64 = 50;
+
+/// The target, and what is known about its keys.
+pub struct Copier {
+    pub target: Side,
+    pub tracker: Tracker,
+    pub expiries: Expiries,
+    /// How many keys were written or found equal, for the line of progress.
+    pub handled: u64,
+    /// The encoders for each version that a node reads.
+    payloads: BTreeMap<u16, Payloads>,
+    pipeline: Pipeline<Key>,
+    unsent_bytes: usize,
+    began: Instant,
+}
+
+impl Copier {
+    pub fn new(target: Side) -> Copier {
+        Copier {
+            target,
+            tracker: Tracker::new(TRACKED_BYTES),
+            expiries: Expiries::default(),
+            handled: 0,
+            payloads: BTreeMap::new(),
+            pipeline: Pipeline::default(),
+            unsent_bytes: 0,
+            began: Instant::now(),
+        }
+    }
+
+    /// Returns the time of the tracker.
+    pub fn clock_ms(&self) -> u64 {
+        self.began.elapsed().as_millis() as u64
+    }
+
+    /// Dumps the keys that are due, and restores them.
+    pub fn copy_due(&mut self, source: &mut Side) -> Step {
+        let began_ms = self.clock_ms();
+        while source.trouble().or(self.target.trouble()).is_none() {
+            let due = self.tracker.poll_due(began_ms, DUE_AT_ONCE);
+            if due.is_empty() {
+                break;
+            }
+            for keys in dumps::portions(due, &mut [source]) {
+                for (dump, key) in dumps::read(source, &keys).into_iter().zip(keys) {
+                    match dump {
+                        Ok(dump) => {
+                            let rests_until_ms = self.clock_ms() + 1 + dump.bytes as u64 / BYTES_PER_MS;
+                            self.tracker.handle_dump(key.clone(), Some(dump.between), rests_until_ms);
+                            self.write_dump(key, dump)?;
+                        }
+                        Err(Fault::Passing(_)) => self.retry(key),
+                        Err(fatal) => return Err(fatal),
+                    }
+                }
+                self.flush()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes a key that the target has just as the source.
+    pub fn keep(&mut self, key: &Key, dump: &Dump) {
+        self.handled += 1;
+        if let Some(value) = &dump.value {
+            self.expiries.note_value(&key.name, value, dump.expiry);
+        }
+    }
+
+    /// Makes a key of the target what a dump of the source shows. [`Copier::flush`] has to follow before the next survey.
+    pub fn write_dump(&mut self, key: Key, dump: Dump) -> Step {
+        let Some(value) = dump.value else { return self.delete(key) };
+        self.write(Entry {
+            database: key.database,
+            key: &key.name,
+            expiry: dump.expiry,
+            usage: Usage::Unknown,
+            value,
+        })
+    }
+
+    /// Does the same for a key of a snapshot.
+    pub fn write(&mut self, entry: Entry<'_>) -> Step {
+        if marker::is_its_key(entry.database, entry.key) {
+            return Err(marker::in_source());
+        }
+        let key = Key::new(entry.database, entry.key);
+        self.expiries.note_value(entry.key, &entry.value, entry.expiry);
+        if has_only_expired_fields(&entry.value, now_ms()) {
+            return self.delete(key);
+        }
+        self.handled += 1;
+        let home = self.target.home(key.slot());
+        let node = &self.target.nodes()[home];
+        let payloads =
+            self.payloads.entry(node.formats.version).or_insert_with_key(|&version| Payloads::new(version));
+        match payloads.command(&entry, node.formats.is_valkey, node.limits, Existing::Replaced) {
+            Some(command) => self.push(key, &command),
+            None => self.write_large(
+                home,
+                key,
+                &Large { key: entry.key.to_vec(), expiry: entry.expiry, value: entry.value },
+            ),
+        }
+    }
+
+    /// Does the same for a key that the source does not have.
+    pub fn delete(&mut self, key: Key) -> Step {
+        if marker::is_its_key(key.database, &key.name) {
+            return Ok(());
+        }
+        let mut command = Vec::new();
+        write_command(&mut command, [&b"UNLINK"[..], &key.name]);
+        self.push(key, &command)
+    }
+
+    fn push(&mut self, key: Key, command: &[u8]) -> Step {
+        self.pipeline.push(self.target.home(key.slot()), key.database, key).extend_from_slice(command);
+        self.unsent_bytes += command.len();
+        match self.unsent_bytes >= BATCH {
+            true => self.flush(),
+            false => Ok(()),
+        }
+    }
+
+    /// Sends what is unsent. Fails if the target cannot take a key.
+    pub fn flush(&mut self) -> Step {
+        let mut refused = Vec::new();
+        self.unsent_bytes = 0;
+        std::mem::take(&mut self.pipeline).run(&mut self.target, |key, reply| {
+            if let Response::Error(error) = reply {
+                refused.push((key, error));
+            }
+        });
+        refused.into_iter().try_for_each(|(key, error)| self.handle_refusal(key, &error))
+    }
+
+    fn write_large(&mut self, node: usize, key: Key, large: &Large) -> Step {
+        // The pipeline finds out whether the node has the database.
+        if let Response::Error(error) = self.target.call(node, key.database, &["PING"]) {
+            return self.handle_refusal(key, &error);
+        }
+        let limits = self.target.nodes()[node].limits;
+        let Some(client) = self.target.client(node) else { return self.handle_refusal(key, LOST) };
+        let written =
+            client.call(&["SELECT", &key.database.to_string()]).map_err(Failure::Lost).and_then(|_| {
+                match large.write(client, limits, Existing::Replaced) {
+                    lost @ Err(Failure::Lost(_)) => lost,
+                    answered => client.call(&["SELECT", "0"]).map_err(Failure::Lost).and(answered),
+                }
+            });
+        match written {
+            Ok(Written::Expired) => self.delete(key),
+            Ok(_) => Ok(()),
+            Err(Failure::Refused(error)) => self.handle_refusal(key, &error),
+            Err(Failure::Lost(error)) => {
+                self.target.disconnect(node, &error.to_string());
+                self.handle_refusal(key, LOST)
+            }
+        }
+    }
+
+    fn handle_refusal(&mut self, key: Key, error: &str) -> Step {
+        match Fault::of_reply(format_args!("Cannot carry {key}, because the target refuses it"), error) {
+            Fault::Passing(_) => self.retry(key),
+            fatal => return Err(fatal),
+        }
+        Ok(())
+    }
+
+    /// Makes a key due after a pause.
+    pub fn retry(&mut self, key: Key) {
+        self.tracker.doubt_key(key.clone());
+        self.tracker.handle_dump(key, None, self.clock_ms() + RETRY_MS);
+    }
+}

@@ -1,0 +1,132 @@
+//! Makes some slots of the target equal to a snapshot.
+//!
+//! ```text
+//!     list the target's keys --> write the snapshot's keys over them --> delete the others
+//! ```
+//!
+//! The target is never emptied first, and nothing is deleted before the snapshot has proved whole. So a standby keeps its keys if
+//! the source dies meanwhile. Slots that become stale are left to a sweep.
+
+use super::census::Census;
+use super::Copier;
+use crate::key_reader::{Found, KeyReader, Stop};
+use crate::mirror::changes::{Feed, Room};
+use crate::mirror::fault::{Fault, Step};
+use crate::mirror::key::Key;
+use crate::mirror::nodes::Listing;
+use rdb::file::LeftOut;
+use slot::SlotSet;
+
+/// Bytes of the snapshot that one step reads.
+const PIECE: usize = 256 << 10;
+
+pub struct Load {
+    slots: SlotSet,
+    stage: Stage,
+    census: Census,
+}
+
+enum Stage {
+    Listing(Box<Listing>),
+    /// A survey of the target has to show which slots have moved during the listing.
+    Listed,
+    Writing(Box<KeyReader>),
+    Deleting,
+    Done,
+}
+
+impl Load {
+    pub fn begin(slots: &SlotSet, copier: &mut Copier) -> Load {
+        copier.tracker.handle_snapshot(slots);
+        let stage = Stage::Listing(Box::new(Listing::new(&copier.target, slots)));
+        Load { slots: slots.clone(), stage, census: Census::default() }
+    }
+
+    pub fn is_done(&self) -> bool {
+        matches!(self.stage, Stage::Done)
+    }
+
+    /// Takes a survey of the target. Returns the slots whose keys were being listed since the survey before.
+    pub fn handle_survey(&mut self) -> Option<&SlotSet> {
+        match self.stage {
+            Stage::Listing(_) => {}
+            // The data of a search module is left out. Its indexes are made from their definitions.
+            Stage::Listed => {
+                self.stage = Stage::Writing(Box::new(KeyReader::new().leave_out(LeftOut::default())))
+            }
+            _ => return None,
+        }
+        Some(&self.slots)
+    }
+
+    /// Does some work. Returns whether there was any.
+    pub fn step(&mut self, feed: &Feed, copier: &mut Copier, room: &Room) -> Step<bool> {
+        self.slots.difference_with(copier.tracker.stale());
+        let Load { slots, stage, census } = self;
+        match stage {
+            Stage::Listing(listing) => match listing.next_page(&mut copier.target)? {
+                Some(keys) => keys.iter().try_for_each(|key| census.add_of_target(key, room))?,
+                None => *stage = Stage::Listed,
+            },
+            Stage::Writing(reader) => {
+                let (mut piece, mut received) = (Vec::new(), feed.received());
+                match (received.snapshot.take(PIECE, &mut piece)?, received.has_whole_snapshot) {
+                    (0, true) => return Err(Fault::Fatal("The source's snapshot has no end.".into())),
+                    (0, false) => return Ok(false),
+                    _ => drop(received),
+                }
+                if write(reader, &piece, slots, census, copier)? {
+                    // The reader leaves out the slots that were still arriving at the source.
+                    let mut skipped = reader.importing().clone();
+                    skipped.intersect_with(slots);
+                    copier.tracker.doubt_slots(&skipped);
+                    *stage = Stage::Deleting;
+                }
+            }
+            Stage::Deleting => {
+                if census.step(|key| if slots.contains(key.slot()) { copier.delete(key) } else { Ok(()) })? {
+                    *stage = Stage::Done;
+                }
+            }
+            Stage::Listed | Stage::Done => return Ok(false),
+        }
+        copier.flush().map(|()| true)
+    }
+}
+
+/// Writes the keys that end in a piece of the snapshot. Returns whether the snapshot has ended.
+fn write(
+    reader: &mut KeyReader,
+    piece: &[u8],
+    slots: &SlotSet,
+    census: &mut Census,
+    copier: &mut Copier,
+) -> Step<bool> {
+    let mut has_ended = false;
+    let read = reader.handle_bytes(piece, &mut |found| {
+        match found {
+            Found::Key(entry) if slots.contains(slot::slot_of(entry.key)) => {
+                census.add_of_snapshot(entry.database, entry.key).map_err(Fault::from)?;
+                copier.write(entry)?;
+            }
+            Found::DamagedKey { database, key, reason } => {
+                return Err(format!("Cannot carry {}: {reason}.", Key::new(database, key)).into())
+            }
+            Found::End => has_ended = true,
+            _ => {}
+        }
+        Ok(())
+    });
+    let lacking = reader.left_out().and_then(|left_out| left_out.first().first());
+    Err(Fault::Fatal(match (lacking, read) {
+        (None, Ok(())) => return Ok(has_ended),
+        (Some(one), _) => {
+            format!("Cannot carry {}: it {}.", Key::new(one.database, one.key.as_bytes()), one.lack)
+        }
+        (None, Err(Stop::Failed(error))) => error.to_string(),
+        (None, Err(Stop::Damaged(reason))) => match reader.refused_key() {
+            Some((database, name)) => format!("Cannot carry {}: {reason}.", Key::new(database, name)),
+            None => format!("The source's snapshot cannot be read: {reason}."),
+        },
+    }))
+}

@@ -1,0 +1,191 @@
+//! Gives the target the libraries of functions and the search indexes of the source.
+//!
+//! Both sides are asked what they have, because each shard's stream repeats these changes, and keyspace events do not tell them.
+
+use super::fault::{Fault, Step};
+use super::indexes::{self, Index};
+use super::nodes::Side;
+use resp::Response;
+use std::collections::{BTreeMap, BTreeSet};
+
+type Name = Vec<u8>;
+
+/// A command that makes a node of the target more like the source.
+pub struct Change {
+    /// Such as "library x" or "index y".
+    pub subject: String,
+    /// Whether only the target has the subject.
+    pub is_surplus: bool,
+    node: usize,
+    command: Vec<Vec<u8>>,
+}
+
+#[derive(Default)]
+pub struct Definitions {
+    skips_indexes: bool,
+    /// The indexes that this run has made. A target may describe one in other words than it was given.
+    made: BTreeMap<Name, Vec<Vec<u8>>>,
+}
+
+fn subject(kind: &str, name: &[u8]) -> String {
+    format!("{kind} {}", name.escape_ascii())
+}
+
+fn change(subject: &str, node: usize, command: &[&[u8]]) -> Change {
+    Change {
+        subject: subject.into(),
+        is_surplus: false,
+        node,
+        command: command.iter().map(|word| word.to_vec()).collect(),
+    }
+}
+
+impl Definitions {
+    pub fn new(skips_indexes: bool) -> Definitions {
+        Definitions { skips_indexes, ..Definitions::default() }
+    }
+
+    /// Returns the subjects that the source has, and the changes that the target needs.
+    pub fn compare(&self, source: &mut Side, target: &mut Side) -> Step<(BTreeSet<String>, Vec<Change>)> {
+        let (mut libraries, mut changes) = (BTreeMap::new(), Vec::new());
+        for node in source.serving() {
+            libraries.extend(read_libraries(source, node)?);
+        }
+        for node in target.serving() {
+            let found = read_libraries(target, node)?;
+            for name in found.keys().filter(|name| !libraries.contains_key(*name)) {
+                let deletion = change(&subject("library", name), node, &[b"FUNCTION", b"DELETE", name]);
+                changes.push(Change { is_surplus: true, ..deletion });
+            }
+            for (name, code) in libraries.iter().filter(|(name, code)| found.get(*name) != Some(*code)) {
+                changes.push(change(
+                    &subject("library", name),
+                    node,
+                    &[b"FUNCTION", b"LOAD", b"REPLACE", code],
+                ));
+            }
+        }
+        let mut subjects: BTreeSet<String> = libraries.keys().map(|name| subject("library", name)).collect();
+        if !self.skips_indexes {
+            let (wanted, found) = (read_indexes(source)?, read_indexes(target)?);
+            subjects.extend(wanted.keys().map(|name| subject("index", name)));
+            self.compare_indexes(&wanted, &found, target.serving()[0], &mut changes);
+        }
+        Ok((subjects, changes))
+    }
+
+    /// One node shares these changes with its cluster. Names are freed before others take them.
+    fn compare_indexes(
+        &self,
+        wanted: &BTreeMap<Name, Index>,
+        found: &BTreeMap<Name, Index>,
+        node: usize,
+        changes: &mut Vec<Change>,
+    ) {
+        let mut kept = BTreeMap::new();
+        for (name, old) in found {
+            let subject = subject("index", name);
+            match wanted.get(name) {
+                Some(new) if new.resembles(old) || self.made.get(name) == Some(&new.arguments) => {
+                    let surplus =
+                        old.aliases.iter().zip(&new.aliases).flat_map(|(old, new)| old.difference(new));
+                    changes.extend(surplus.map(|alias| change(&subject, node, &[b"FT.ALIASDEL", alias])));
+                    kept.insert(name, old);
+                }
+                new => changes.push(Change {
+                    is_surplus: new.is_none(),
+                    ..change(&subject, node, &[b"FT.DROPINDEX", name])
+                }),
+            }
+        }
+        for (name, new) in wanted {
+            let subject = subject("index", name);
+            if !kept.contains_key(name) {
+                let mut creation = change(&subject, node, &[b"FT.CREATE", name]);
+                creation.command.extend(new.arguments.iter().cloned());
+                changes.push(creation);
+            }
+            let known = kept.get(name).and_then(|old| old.aliases.as_ref());
+            let missing = new
+                .aliases
+                .iter()
+                .flatten()
+                .filter(|alias| known.is_none_or(|known| !known.contains(*alias)));
+            changes.extend(missing.map(|alias| change(&subject, node, &[b"FT.ALIASUPDATE", alias, name])));
+        }
+    }
+
+    /// Changes the target. What only the target has is deleted if it is among `mirrored`, or with `replaces`.
+    pub fn copy(
+        &mut self,
+        source: &mut Side,
+        target: &mut Side,
+        mirrored: &mut BTreeSet<String>,
+        replaces: bool,
+    ) -> Step {
+        let mut result = Ok(());
+        // A change may need a later one first, as when a function has moved to another library. Or nodes have shared it already.
+        for _ in 0..2 {
+            let (subjects, changes) = self.compare(source, target)?;
+            result = Ok(());
+            for change in
+                changes.iter().filter(|one| !one.is_surplus || replaces || mirrored.contains(&one.subject))
+            {
+                result = result.and(self.apply(change, target));
+            }
+            if result.is_ok() {
+                *mirrored = subjects;
+                break;
+            }
+        }
+        result
+    }
+
+    fn apply(&mut self, change: &Change, target: &mut Side) -> Step {
+        if let Response::Error(error) = target.call(change.node, 0, &change.command) {
+            let remedy = if change.command[0].starts_with(b"FT.") {
+                " (--skip-indexes leaves indexes out)"
+            } else {
+                ""
+            };
+            return Err(Fault::of_reply(format!("Cannot carry the {}{remedy}", change.subject), &error));
+        }
+        match &change.command[0][..] {
+            b"FT.CREATE" => self.made.insert(change.command[1].clone(), change.command[2..].to_vec()),
+            b"FT.DROPINDEX" => self.made.remove(&change.command[1]),
+            _ => None,
+        };
+        Ok(())
+    }
+}
+
+/// Returns the code of each library of a node.
+fn read_libraries(side: &mut Side, node: usize) -> Step<BTreeMap<Name, Vec<u8>>> {
+    let field = |library: &Response, wanted: &[u8]| match library {
+        Response::Array(fields) => fields.chunks(2).find_map(|pair| match pair {
+            [Response::Text(name), Response::Text(value)] if name == wanted => Some(value.clone()),
+            _ => None,
+        }),
+        _ => None,
+    };
+    let what = format!("Cannot list the functions of the {}", side.name);
+    let libraries = match side.call(node, 0, &["FUNCTION", "LIST", "WITHCODE"]) {
+        Response::Array(all) => {
+            all.iter().map(|one| field(one, b"library_name").zip(field(one, b"library_code"))).collect()
+        }
+        Response::Error(error) if error.starts_with("ERR unknown command") => Some(BTreeMap::new()),
+        Response::Error(error) => return Err(Fault::of_reply(what, &error)),
+        _ => None,
+    };
+    libraries.ok_or(Fault::Fatal(what))
+}
+
+fn read_indexes(side: &mut Side) -> Step<BTreeMap<Name, Index>> {
+    let node = side.serving()[0];
+    indexes::read(&mut |args| side.call(node, 0, args)).map_err(|error| {
+        Fault::of_reply(
+            format!("Cannot list the indexes of the {} (--skip-indexes leaves them out)", side.name),
+            &error,
+        )
+    })
+}

@@ -1,0 +1,412 @@
+//! The loop of the mirror. Each round surveys both sides if that is due, handles a batch of each shard's changes, and then does a
+//! part of a snapshot or of a sweep.
+//!
+//! 1. One thread writes to the target, and it awaits all replies before its next step. So the steps take effect in their order.
+//! 2. Keys are dumped only while all shards are in step with the last survey. So no older snapshot overwrites a dump, and the
+//!    offsets of a dump are those of the stream that is followed.
+//! 3. While the source is down, what it has sent before still reaches the target.
+
+use super::changes::Room;
+use super::copy::{Compared, Copier, Sweep};
+use super::definitions::Definitions;
+use super::ending::{Ending, Next};
+use super::fault::{Fault, Step};
+use super::lineage::Lineage;
+use super::marker::Marker;
+use super::nodes::Side;
+use super::report::{say, Progress, Report};
+use super::shard::{Feeding, Shard};
+use super::Options;
+use crate::members::ranges;
+use crate::restore::payloads::now_ms;
+use slot::SlotSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+const SURVEY_EVERY: Duration = Duration::from_millis(200);
+const DEFINITIONS_EVERY: Duration = Duration::from_secs(5);
+/// A source that no survey has reached for so long counts as down.
+const DOWN_AFTER: Duration = Duration::from_secs(2);
+/// The pause after a round without work, and after one with trouble.
+const IDLE: Duration = Duration::from_millis(5);
+const RETRY: Duration = Duration::from_millis(100);
+/// How long the start waits for a side whose nodes answer, but do not serve.
+const START_WITHIN: Duration = Duration::from_secs(30);
+/// How many shards are asked for a snapshot at a time. All but one wait in their spools.
+const SNAPSHOTS_AT_ONCE: usize = 4;
+
+pub struct Follower<'a> {
+    options: &'a Options,
+    source: Side,
+    copier: Copier,
+    marker: Marker,
+    feeding: Feeding,
+    shards: Vec<Shard>,
+    sweep: Option<Sweep>,
+    definitions: Definitions,
+    ending: Option<Ending>,
+    report: Report,
+    survey_at: Instant,
+    definitions_at: Instant,
+    /// Since when the surveys of the source have failed.
+    failing_since: Option<Instant>,
+    writes: u64,
+}
+
+impl<'a> Follower<'a> {
+    pub fn new(options: &'a Options, source: Side, target: Side, room: Room, report: Report) -> Follower<'a> {
+        Follower {
+            options,
+            source,
+            copier: Copier::new(target),
+            marker: Marker::default(),
+            feeding: Feeding { room, uses_psync: !options.scan },
+            shards: Vec::new(),
+            sweep: None,
+            definitions: Definitions::new(options.skip_indexes),
+            ending: None,
+            report,
+            survey_at: Instant::now(),
+            definitions_at: Instant::now(),
+            failing_since: None,
+            writes: 0,
+        }
+    }
+
+    /// Follows the source until `is_ending` is set and the target has everything.
+    pub fn run(mut self, is_ending: &AtomicBool) -> Step {
+        let began = Instant::now();
+        while let Err(fault) = self.start() {
+            match began.elapsed() < START_WITHIN {
+                true => self.outlast(fault)?,
+                false => return Err(fault),
+            }
+        }
+        loop {
+            if self.ending.is_none() && is_ending.load(Ordering::Relaxed) {
+                self.report
+                    .note("Finishing as soon as the source gets no more writes. A second signal gives up.");
+                self.ending = Some(Ending::new(Instant::now()));
+            }
+            match self.round().and_then(|()| self.try_to_finish()) {
+                Ok(true) => return Ok(()),
+                Ok(false) => self.show(None),
+                Err(fault) => self.outlast(fault)?,
+            }
+        }
+    }
+
+    /// Pauses after a passing fault, and fails with any other.
+    fn outlast(&mut self, fault: Fault) -> Step {
+        let Fault::Passing(why) = fault else { return Err(fault) };
+        self.show(Some(why));
+        sleep(RETRY);
+        Ok(())
+    }
+
+    /// Checks that the target may be overwritten. Nothing is written yet.
+    fn start(&mut self) -> Step {
+        let (source, target) = (&mut self.source, &mut self.copier.target);
+        source.survey()?;
+        target.survey()?;
+        source.refuse_same(target)?;
+        self.marker = Marker::new(source, target, self.options.replace)?;
+        if !self.options.allow_empty {
+            self.marker.lineage.check(source, target, now_ms())?;
+        }
+        self.marker.lineage = Lineage::of(source, now_ms());
+        Ok(())
+    }
+
+    fn round(&mut self) -> Step {
+        if Instant::now() >= self.survey_at || self.copier.target.trouble().is_some() {
+            self.survey()?;
+        }
+        let began = Instant::now();
+        let mut has_worked = self.follow()?;
+        if self.can_dump() && began >= self.definitions_at {
+            self.copy_definitions()?;
+        }
+        // Copying gets as much time as following, so that it ends under any load.
+        let until = Instant::now() + began.elapsed();
+        while self.copier.target.trouble().is_none() && (self.load_some()? || self.sweep_some()?) {
+            has_worked = true;
+            if Instant::now() >= until {
+                break;
+            }
+        }
+        if !has_worked {
+            sleep(IDLE);
+            // Rule 3 is done, so the source is worth another try.
+            self.survey_at = self
+                .survey_at
+                .min(Instant::now() + if self.failing_since.is_some() { RETRY } else { DOWN_AFTER });
+        }
+        self.copier.target.trouble().map_or(Ok(()), |why| Err(Fault::Passing(why.into())))
+    }
+
+    /// Surveys both sides. Fails if the target cannot be written.
+    fn survey(&mut self) -> Step {
+        let began = Instant::now();
+        let of_target = self.survey_target();
+        match &of_target {
+            Err(Fault::Passing(why)) => self.copier.target.set_trouble(why),
+            other => other.clone()?,
+        }
+        match self.survey_source() {
+            Ok(()) => self.failing_since = None,
+            Err(Fault::Passing(why)) => {
+                self.source.set_trouble(&why);
+                self.failing_since.get_or_insert(began);
+            }
+            fatal => return fatal,
+        }
+        // Surveys of large or distant clusters must leave time for the work.
+        self.survey_at = Instant::now() + SURVEY_EVERY.max(began.elapsed() * 3);
+        of_target
+    }
+
+    fn survey_target(&mut self) -> Step {
+        let mut changes = self.copier.target.survey()?;
+        if let Some(node) = changes.evicting {
+            return Err(Fault::Fatal(format!(
+                "{node} of the target has evicted keys. Raise its maxmemory, and start again."
+            )));
+        }
+        if !changes.lost.is_empty() {
+            self.report.note(&format!(
+                "The target may have lost writes, so {} slots are copied again.",
+                changes.lost.len()
+            ));
+            self.copier.tracker.doubt_slots(&changes.lost);
+            self.marker.handle_loss(&changes.lost);
+        }
+        // SCAN may miss the keys of a slot that moves.
+        let mut listed = self.copier.tracker.swept().clone();
+        for slots in self.shards.iter_mut().filter_map(|shard| shard.load()?.handle_survey()) {
+            listed.union_with(slots);
+        }
+        changes.moved.intersect_with(&listed);
+        self.copier.tracker.doubt_slots(&changes.moved);
+        self.marker.keep(&mut self.copier.target)
+    }
+
+    fn survey_source(&mut self) -> Step {
+        let began = Instant::now();
+        self.source.survey()?;
+        self.marker.lineage.check(&mut self.source, &mut self.copier.target, now_ms())?;
+        self.marker.lineage = Lineage::of(&self.source, now_ms());
+        let source = &self.source;
+        let (mut former, mut new) = (std::mem::take(&mut self.shards), Vec::new());
+        for node in source.nodes().iter().filter(|node| !node.slots.is_empty()) {
+            let is_orphan = |shard: &Shard| !source.nodes().iter().any(|node| shard.follows(node));
+            let own = former.iter().position(|shard| shard.follows(node));
+            match own
+                .or_else(|| former.iter().position(|shard| is_orphan(shard) && shard.is_continued_by(node)))
+            {
+                Some(index) => {
+                    let mut shard = former.remove(index);
+                    shard.handle_survey(source, node, began, &self.feeding, &mut self.copier);
+                    self.shards.push(shard);
+                }
+                None => new.push(node),
+            }
+        }
+        former.iter().for_each(|shard| self.copier.tracker.doubt_slots(shard.slots()));
+        let room =
+            SNAPSHOTS_AT_ONCE.saturating_sub(self.shards.iter().filter(|shard| shard.is_starting()).count());
+        self.shards.extend(new.into_iter().take(room).map(|node| Shard::open(source, node, &self.feeding)));
+        Ok(())
+    }
+
+    /// Rule 2.
+    fn can_dump(&self) -> bool {
+        self.source.trouble().or(self.copier.target.trouble()).is_none()
+            && self.shards.len() == self.source.serving().len()
+            && self.shards.iter().all(Shard::is_in_step)
+    }
+
+    /// Handles a batch of each shard, and the keys that are due. Returns whether there were changes.
+    fn follow(&mut self) -> Step<bool> {
+        let awaits_survey =
+            self.source.is_cluster() && self.failing_since.is_none_or(|since| since.elapsed() < DOWN_AFTER);
+        let mut has_worked = false;
+        for index in 0..self.shards.len() {
+            let shard = &mut self.shards[index];
+            shard.poll_feed(&mut self.copier.tracker, &mut self.report)?;
+            if self.copier.target.trouble().is_some() {
+                break;
+            }
+            if let Some(seen) = shard.follow(&mut self.copier, awaits_survey)? {
+                (has_worked, self.writes) = (true, self.writes + seen.writes);
+                if seen.has_definitions {
+                    self.definitions_at = self.definitions_at.min(Instant::now() + SURVEY_EVERY);
+                }
+                if let Some((ending, key)) = self.ending.as_mut().zip(seen.written) {
+                    ending.handle_write(key, Instant::now());
+                }
+            }
+            if self.copier.tracker.due_keys() > 0 && self.can_dump() {
+                self.copier.copy_due(&mut self.source)?;
+            }
+        }
+        Ok(has_worked)
+    }
+
+    fn copy_definitions(&mut self) -> Step {
+        let (began, mirrored) = (Instant::now(), &mut self.marker.definitions);
+        let copied =
+            self.definitions.copy(&mut self.source, &mut self.copier.target, mirrored, self.options.replace);
+        self.definitions_at = Instant::now() + DEFINITIONS_EVERY.max(began.elapsed() * 10);
+        copied
+    }
+
+    /// Goes on with the snapshot that has begun, or begins the next one. Returns whether there was work.
+    fn load_some(&mut self) -> Step<bool> {
+        let begun = self.shards.iter_mut().position(|shard| shard.load().is_some());
+        match begun.or_else(|| self.shards.iter().position(Shard::has_snapshot)) {
+            Some(index) => self.shards[index].load_some(&mut self.copier, &self.feeding.room),
+            None => Ok(false),
+        }
+    }
+
+    /// Returns the stale slots that move on neither side.
+    fn sweepable(&self) -> SlotSet {
+        let mut slots = self.copier.tracker.stale().clone();
+        slots.difference_with(self.source.moving());
+        slots.difference_with(self.copier.target.moving());
+        slots
+    }
+
+    /// Goes on with the sweep, or begins one for the stale slots. Returns whether there was work.
+    fn sweep_some(&mut self) -> Step<bool> {
+        if !self.can_dump() {
+            return Ok(false);
+        }
+        if self.copier.tracker.swept().is_empty() {
+            let slots = self.sweepable();
+            self.copier.tracker.begin_sweep(&slots);
+            self.sweep = (!slots.is_empty()).then(|| Sweep::new(&self.source, &self.copier.target, &slots));
+        }
+        let Some(sweep) = &mut self.sweep else { return Ok(false) };
+        match sweep.step(&mut self.source, &mut self.copier.target, self.copier.tracker.swept())? {
+            Some(compared) => self.mend(compared)?,
+            None => {
+                // The survey tells the offsets of the end, and which slots have moved meanwhile.
+                self.survey()?;
+                if self.can_dump() {
+                    self.shards.iter().for_each(|shard| {
+                        self.copier.tracker.end_sweep(shard.slots(), shard.surveyed_offset())
+                    });
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    fn mend(&mut self, compared: Vec<Compared>) -> Step {
+        for Compared { key, result } in compared {
+            match result {
+                Ok((dump, Some(_))) => {
+                    // If a source sends no events, only differences show its writers.
+                    if let Some(ending) = self.ending.as_mut().filter(|_| self.writes == 0) {
+                        ending.handle_write(key.clone(), Instant::now());
+                    }
+                    self.copier.write_dump(key, dump)?;
+                }
+                Ok((dump, None)) => self.copier.keep(&key, &dump),
+                Err(Fault::Passing(_)) => self.copier.retry(key),
+                Err(fatal) => return Err(fatal),
+            }
+        }
+        self.copier.flush()
+    }
+
+    /// Returns the time before which all shards' changes have been handled.
+    fn caught_up_to(&self) -> Option<Instant> {
+        self.shards.iter().map(Shard::caught_up_to).min().flatten()
+    }
+
+    /// Returns whether the target has every change that was handled.
+    fn is_settled(&self) -> bool {
+        let tracker = &self.copier.tracker;
+        self.can_dump() && tracker.stale().is_empty() && tracker.swept().is_empty() && tracker.due_keys() == 0
+    }
+
+    /// Returns whether the work is over, and the target is free for applications.
+    fn try_to_finish(&mut self) -> Step<bool> {
+        if !self.is_ready_to_finish() {
+            return Ok(false);
+        }
+        self.copy_definitions()?;
+        self.copier.target.await_replicas()?;
+        // A failover or a write meanwhile means more work.
+        self.survey()?;
+        while self.follow()? && self.is_ready_to_finish() {}
+        if !self.is_ready_to_finish() {
+            return Ok(false);
+        }
+        self.marker.remove(&mut self.copier.target)?;
+        say("The target has all writes of the source. Point the applications to the target.");
+        Ok(true)
+    }
+
+    /// Returns whether only the last steps are left. Begins the last comparison when that is due.
+    fn is_ready_to_finish(&mut self) -> bool {
+        let settled = self.caught_up_to().filter(|_| self.ending.is_some() && self.is_settled());
+        let Some((ending, caught_up_to)) = self.ending.as_mut().zip(settled) else { return false };
+        let next = ending.poll(caught_up_to, self.shards.iter().any(Shard::uses_events));
+        if next == Next::Compare {
+            self.report.note("The last comparison begins.");
+            for shard in self.shards.iter().filter(|shard| shard.uses_events()) {
+                self.copier.tracker.doubt_slots(shard.slots());
+            }
+        }
+        next == Next::Finish
+    }
+
+    /// Returns what the mirror is waiting for.
+    fn obstacle(&self) -> Option<String> {
+        let tracker = &self.copier.tracker;
+        if let Some(why) = self
+            .source
+            .trouble()
+            .map(str::to_owned)
+            .or_else(|| Some(self.shards.iter().find_map(Shard::end)?.to_string()))
+        {
+            return Some(why);
+        }
+        if !tracker.stale().is_empty() && tracker.swept().is_empty() && self.sweepable().is_empty() {
+            return Some(format!(
+                "the slots {} are moving, and are copied afterwards",
+                ranges(tracker.stale())
+            ));
+        }
+        Some(format!(
+            "the source still gets writes, such as to {}",
+            self.ending.as_ref()?.written(Instant::now())?
+        ))
+    }
+
+    fn show(&mut self, obstacle: Option<String>) {
+        let mut left = self.copier.tracker.stale().clone();
+        left.union_with(self.copier.tracker.swept());
+        self.shards
+            .iter()
+            .filter(|shard| shard.has_snapshot())
+            .for_each(|shard| left.union_with(shard.slots()));
+        if left.is_empty() {
+            self.copier.handled = 0;
+        }
+        self.report.show(Progress {
+            obstacle: obstacle.or_else(|| self.obstacle()),
+            slots_left: left.len(),
+            keys: (self.copier.handled.min(self.source.keys()), self.source.keys()),
+            writes: self.writes,
+            due_keys: self.copier.tracker.due_keys(),
+            spooled_bytes: self.shards.iter().map(Shard::spooled_bytes).sum(),
+            caught_up_to: self.caught_up_to().filter(|_| left.is_empty()),
+        });
+    }
+}

@@ -1,0 +1,55 @@
+//! A reply to INFO. Managed servers leave fields out, so a missing field is empty or zero.
+
+#[derive(Clone, Debug, Default)]
+pub struct Info(pub String);
+
+impl Info {
+    pub fn of(reply: &[u8]) -> Info {
+        Info(String::from_utf8_lossy(reply).into_owned())
+    }
+
+    pub fn text(&self, name: &str) -> &str {
+        self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default()
+    }
+
+    pub fn number(&self, name: &str) -> u64 {
+        self.text(name).parse().unwrap_or(0)
+    }
+
+    pub fn is_replica(&self) -> bool {
+        matches!(self.text("role"), "slave" | "replica")
+    }
+
+    pub fn replication_id(&self) -> &str {
+        self.text("master_replid")
+    }
+
+    pub fn offset(&self) -> u64 {
+        self.number("master_repl_offset")
+    }
+
+    /// Returns each database that has keys, with their number.
+    pub fn databases(&self) -> impl Iterator<Item = (u64, u64)> + '_ {
+        self.numbered("db")
+            .filter_map(|(database, parts)| Some((database, part(parts, "keys")?.parse().ok()?)))
+    }
+
+    /// Returns the offset that each replica has acknowledged. Tools such as this one have the port 0, and do not count.
+    pub fn replica_offsets(&self) -> impl Iterator<Item = u64> + '_ {
+        let counts =
+            |parts: &&str| part(parts, "port") != Some("0") && part(parts, "state") == Some("online");
+        let replicas = self.numbered("slave").map(|(_, parts)| parts).filter(counts);
+        replicas.filter_map(|parts| part(parts, "offset")?.parse().ok())
+    }
+
+    /// Returns the numbers and the values of fields such as `db0`.
+    fn numbered<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (u64, &'a str)> {
+        let fields = self.0.lines().filter_map(move |line| line.strip_prefix(prefix)?.split_once(':'));
+        fields.filter_map(|(number, value)| Some((number.parse().ok()?, value)))
+    }
+}
+
+/// Returns one part of a value such as `keys=1,expires=0`.
+fn part<'a>(parts: &'a str, name: &str) -> Option<&'a str> {
+    parts.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
+}

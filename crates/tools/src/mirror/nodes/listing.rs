@@ -1,0 +1,77 @@
+//! Lists the keys of some slots with SCAN, page by page.
+//!
+//! The list has each key that exists all the time, unless its slot moves or its node is replaced. The caller watches for that.
+
+use super::{Info, Side};
+use crate::mirror::fault::{Fault, Step};
+use crate::mirror::key::Key;
+use crate::mirror::marker;
+use resp::Response;
+use slot::SlotSet;
+
+pub struct Listing {
+    slots: SlotSet,
+    /// The ids of the nodes that are left. The last one is being listed.
+    nodes: Vec<String>,
+    /// The same for the databases of that node, once they are known.
+    databases: Option<Vec<u64>>,
+    cursor: Vec<u8>,
+}
+
+impl Listing {
+    pub fn new(side: &Side, slots: &SlotSet) -> Listing {
+        let nodes = side.nodes().iter().filter(|node| node.slots.intersects(slots));
+        let nodes = nodes.map(|node| node.id.clone()).collect();
+        Listing { slots: slots.clone(), nodes, databases: None, cursor: b"0".into() }
+    }
+
+    /// Returns the next keys, which may be none, or `None` at the end. After a fault, the same page is tried again.
+    pub fn next_page(&mut self, side: &mut Side) -> Step<Option<Vec<Key>>> {
+        let Some(id) = self.nodes.last() else { return Ok(None) };
+        let odd = || Fault::Fatal("A node lists its keys in an unknown way.".into());
+        match (side.nodes().iter().position(|node| node.id == *id), &mut self.databases) {
+            (Some(node), None) => {
+                let Response::Text(text) = side.ask(node, 0, &["INFO", "keyspace"])? else {
+                    return Err(odd());
+                };
+                // Some managed servers name no databases.
+                let info = Info::of(&text);
+                let others = info.databases().map(|(database, _)| database).filter(|&database| database != 0);
+                self.databases = Some(others.chain([0]).collect());
+            }
+            (Some(node), Some(databases)) if !databases.is_empty() => {
+                let database = databases[databases.len() - 1];
+                let reply = side.ask(node, database, &[&b"SCAN"[..], &self.cursor, b"COUNT", b"1000"])?;
+                let Response::Array(parts) = reply else { return Err(odd()) };
+                let Ok([Response::Text(cursor), Response::Array(names)]) = <[_; 2]>::try_from(parts) else {
+                    return Err(odd());
+                };
+                databases.pop_if(|_| cursor == b"0");
+                self.cursor = cursor;
+                let keys = names.into_iter().filter_map(|name| match name {
+                    Response::Text(name) if !marker::is_its_key(database, &name) => {
+                        Some(Key { database, name })
+                    }
+                    _ => None,
+                });
+                let is_wanted = |slot| self.slots.contains(slot) && side.home(slot) == node;
+                return Ok(Some(keys.filter(|key| is_wanted(key.slot())).collect()));
+            }
+            _ => {
+                self.nodes.pop();
+                (self.databases, self.cursor) = (None, b"0".into());
+            }
+        }
+        Ok(Some(Vec::new()))
+    }
+
+    /// Counts the keys, and stops when there are `enough`.
+    pub fn count(mut self, side: &mut Side, enough: u64) -> Step<u64> {
+        let mut count = 0;
+        while count < enough {
+            let Some(keys) = self.next_page(side)? else { break };
+            count += keys.len() as u64;
+        }
+        Ok(count)
+    }
+}

@@ -1,0 +1,431 @@
+//! The source or the target: a single server, the primary of some Sentinels, or the primaries of a cluster.
+//!
+//! 1. A *survey* asks each primary what it is and which slots it has. Only a survey opens connections, so no command reaches a
+//!    process that has restarted unnoticed.
+//! 2. After a broken connection, a redirect or the like, the side is in *trouble*, and takes no commands until a survey succeeds.
+
+use super::{Info, Pipeline, Url};
+use crate::client::{Address, Client, ANSWER_WITHIN};
+use crate::members::{self, connect_any, ranges, Primary};
+use crate::mirror::fault::{Fault, Step};
+use crate::restore::abilities::{Formats, Limits};
+use resp::{write_command, Response};
+use slot::{Slot, SlotSet, SLOT_COUNT};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+/// How long a survey waits for a node. A frozen primary is replaced meanwhile.
+const SURVEY_WITHIN: Duration = Duration::from_secs(5);
+/// The names of connections in CLIENT LIST.
+const WRITER: &str = "ringslot-mirror";
+const READER: &str = "ringslot-mirror-reader";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    Reading,
+    Writing,
+}
+
+/// A primary, as the last survey has seen it.
+pub struct Node {
+    /// The name of its process, which changes at a restart.
+    pub id: String,
+    pub address: Address,
+    pub slots: SlotSet,
+    pub info: Info,
+    keys: u64,
+    pub formats: Formats,
+    pub limits: Limits,
+    pub is_ringslot: bool,
+    /// Whether the node has PEXPIRETIME.
+    pub tells_expiry: bool,
+    /// Whether a command may have keys of several slots.
+    pub crosses_slots: bool,
+}
+
+pub(super) struct Connection {
+    /// Between two pipelines, database 0 is selected.
+    pub client: Client,
+    /// The highest database that the node is known to have.
+    pub highest_database: u64,
+    limits: Limits,
+    crosses_slots: bool,
+    is_only_writer: bool,
+}
+
+/// What has happened between two surveys.
+pub struct Changes {
+    /// The slots that may have lost writes, because their primary has restarted or was replaced.
+    pub lost: SlotSet,
+    /// The slots that have moved, or are moving.
+    pub moved: SlotSet,
+    /// A node that has evicted keys.
+    pub evicting: Option<Address>,
+}
+
+pub struct Side {
+    /// "source" or "target".
+    pub name: &'static str,
+    pub url: Url,
+    purpose: Purpose,
+    is_cluster: bool,
+    /// Who is asked for the primaries, and who comes next if that fails.
+    guide: Option<Client>,
+    guides: VecDeque<Address>,
+    connections: BTreeMap<Address, Connection>,
+    nodes: Vec<Node>,
+    /// The index of each slot's node.
+    homes: Vec<usize>,
+    moving: SlotSet,
+    /// Slots in which commands may have run in a wrong database.
+    spoiled: SlotSet,
+    trouble: Option<String>,
+}
+
+impl Side {
+    /// Returns a side that awaits its first survey. Fails if no host of the URL lets the user in.
+    pub fn open(name: &'static str, url: Url, purpose: Purpose) -> Step<Side> {
+        let refuse = |why| Fault::Fatal(format!("The {name}: {why}"));
+        let login = url.sentinel.as_ref().map_or(&url.login, |(_, login)| login);
+        let info =
+            Info(connect_any(&url.seeds, login).and_then(|mut seed| seed.text(&["INFO"])).map_err(refuse)?);
+        if url.sentinel.is_none() && !info.text("sentinel_masters").is_empty() {
+            return Err(refuse(
+                "this is a Sentinel, whose URL is like redis+sentinel://host:26379/name".into(),
+            ));
+        }
+        Ok(Side {
+            name,
+            purpose,
+            is_cluster: info.number("cluster_enabled") == 1,
+            guide: None,
+            guides: url.seeds.iter().cloned().collect(),
+            url,
+            connections: BTreeMap::new(),
+            nodes: Vec::new(),
+            homes: vec![0; SLOT_COUNT],
+            moving: SlotSet::new(),
+            spoiled: SlotSet::new(),
+            trouble: Some("connecting".into()),
+        })
+    }
+
+    pub fn is_cluster(&self) -> bool {
+        self.is_cluster
+    }
+
+    /// Returns the primaries. Their indexes hold until the next survey.
+    pub fn nodes(&self) -> &[Node] {
+        &self.nodes
+    }
+
+    /// Returns the indexes of the primaries that have slots.
+    pub fn serving(&self) -> Vec<usize> {
+        (0..self.nodes.len()).filter(|&node| !self.nodes[node].slots.is_empty()).collect()
+    }
+
+    /// Returns the index of a slot's primary.
+    pub fn home(&self, slot: Slot) -> usize {
+        self.homes[slot.index()]
+    }
+
+    /// Returns the slots that are moving key by key.
+    pub fn moving(&self) -> &SlotSet {
+        &self.moving
+    }
+
+    /// Returns the number of keys in all databases.
+    pub fn keys(&self) -> u64 {
+        self.nodes.iter().map(|node| node.keys).fold(0, u64::saturating_add)
+    }
+
+    pub fn trouble(&self) -> Option<&str> {
+        self.trouble.as_deref()
+    }
+
+    /// Lets the side take no commands until the next survey.
+    pub fn set_trouble(&mut self, why: &str) {
+        self.trouble.get_or_insert_with(|| why.to_owned());
+    }
+
+    /// Closes the connection to a node.
+    pub fn disconnect(&mut self, node: usize, why: &str) {
+        self.connections.remove(&self.nodes[node].address);
+        self.set_trouble(why);
+    }
+
+    /// Lets the next survey count the slots of a node as lost.
+    pub(super) fn spoil(&mut self, node: usize) {
+        self.spoiled.union_with(&self.nodes[node].slots);
+    }
+
+    pub(super) fn connection(&mut self, node: usize) -> Option<&mut Connection> {
+        self.connections.get_mut(&self.nodes[node].address)
+    }
+
+    /// Returns the connection to a node, unless the side is in trouble. The caller leaves database 0 selected.
+    pub fn client(&mut self, node: usize) -> Option<&mut Client> {
+        let is_well = self.trouble.is_none();
+        self.connection(node).filter(|_| is_well).map(|connection| &mut connection.client)
+    }
+
+    /// Sends one command, and returns its reply.
+    pub fn call<A: AsRef<[u8]>>(&mut self, node: usize, database: u64, args: &[A]) -> Response {
+        let (mut pipeline, mut answer) = (Pipeline::default(), Response::Null);
+        write_command(pipeline.push(node, database, ()), args);
+        pipeline.run(self, |(), reply| answer = reply);
+        answer
+    }
+
+    /// Does the same, and fails if the reply is an error.
+    pub fn ask<A: AsRef<[u8]>>(&mut self, node: usize, database: u64, args: &[A]) -> Step<Response> {
+        match self.call(node, database, args) {
+            Response::Error(error) => {
+                let (address, command) = (&self.nodes[node].address, args[0].as_ref().escape_ascii());
+                Err(Fault::of_reply(format!("{command} fails at {address} of the {}", self.name), &error))
+            }
+            reply => Ok(reply),
+        }
+    }
+
+    /// Fails if the two sides share a primary.
+    pub fn refuse_same(&self, other: &Side) -> Step {
+        match self.nodes.iter().find(|node| other.nodes.iter().any(|other| other.id == node.id)) {
+            Some(node) => Err(Fault::Fatal(format!(
+                "The source and the target are the same: both have {}.",
+                node.address
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until the connected replicas have what was written, so that a failover does not lose it.
+    pub fn await_replicas(&mut self) -> Step {
+        for node in self.serving() {
+            let replicas = self.nodes[node].info.replica_offsets().count() as i64;
+            if matches!(self.call(node, 0, &["WAIT", &replicas.to_string(), "1000"]), Response::Integer(count) if count < replicas)
+            {
+                return Err(Fault::Passing(format!("a replica of {} is behind", self.nodes[node].address)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Closes the connections of earlier runs, and broken ones of this run, whose commands may still be on their way. Does nothing
+    /// where CLIENT is not allowed.
+    pub fn close_other_writers(&mut self) -> Step {
+        let mut connections = std::mem::take(&mut self.connections);
+        for connection in connections.values_mut().filter(|connection| !connection.is_only_writer) {
+            let client = &mut connection.client;
+            let replies = (client.try_call(&["CLIENT", "ID"])?, client.try_call(&["CLIENT", "LIST"])?);
+            if let (Response::Integer(own), Response::Text(list)) = replies {
+                let (list, name) = (String::from_utf8_lossy(&list), format!(" name={WRITER} "));
+                let writers = list.lines().filter(|line| line.contains(&name));
+                let ids = writers.filter_map(|line| line.strip_prefix("id=")?.split(' ').next());
+                for id in ids.filter(|id| id.parse() != Ok(own)) {
+                    client.try_call(&["CLIENT", "KILL", "ID", id])?;
+                }
+            }
+            connection.is_only_writer = true;
+        }
+        self.connections = connections;
+        Ok(())
+    }
+
+    /// Asks all primaries about themselves. Fails unless each slot has exactly one that works.
+    pub fn survey(&mut self) -> Step<Changes> {
+        let (nodes, moving) = self.ask_primaries().inspect_err(|fault| {
+            self.trouble = Some(fault.to_string());
+            // Replies may be unread, and the guide may be cut off from its cluster.
+            self.connections.clear();
+            self.guide = None;
+            self.guides.rotate_left(1);
+        })?;
+        let mut changes = changes(&self.nodes, &nodes, [&self.moving, &moving]);
+        changes.lost.union_with(&std::mem::replace(&mut self.spoiled, SlotSet::new()));
+        for (index, node) in nodes.iter().enumerate() {
+            node.slots
+                .ranges()
+                .for_each(|(first, last)| self.homes[first.index()..=last.index()].fill(index));
+        }
+        self.connections.retain(|address, _| nodes.iter().any(|node| node.address == *address));
+        (self.nodes, self.moving, self.trouble) = (nodes, moving, None);
+        Ok(changes)
+    }
+
+    /// Returns the primaries, and the slots that move.
+    fn ask_primaries(&mut self) -> Step<(Vec<Node>, SlotSet)> {
+        let mut questions = Vec::new();
+        // INFO comes first: a slot that the node has afterwards had not left at that offset.
+        write_command(&mut questions, ["INFO"]);
+        if self.is_cluster {
+            write_command(&mut questions, ["CLUSTER", "INFO"]);
+            write_command(&mut questions, ["CLUSTER", "NODES"]);
+        }
+        let addresses = self.ask_guide()?;
+        for address in &addresses {
+            self.connect(address)?.client.send(&questions)?;
+        }
+        let (mut nodes, mut moving, mut missing) = (Vec::new(), SlotSet::new(), SlotSet::full());
+        for address in &addresses {
+            let is_cluster = self.is_cluster;
+            let node = read_node(self.connect(address)?, is_cluster, &mut moving)?;
+            if !node.slots.is_subset(&missing) {
+                return Err(Fault::Passing(format!("{address} and another node claim the same slots")));
+            }
+            missing.difference_with(&node.slots);
+            nodes.push(node);
+        }
+        match missing.is_empty() {
+            true => Ok((nodes, moving)),
+            false => Err(Fault::Passing(format!("no node serves the slots {}", ranges(&missing)))),
+        }
+    }
+
+    /// Returns the addresses of the primaries.
+    fn ask_guide(&mut self) -> Step<Vec<Address>> {
+        let address = self.guides[0].clone();
+        let login = match &self.url.sentinel {
+            Some((_, login)) => login,
+            None if self.is_cluster => &self.url.login,
+            None => return Ok(vec![address]),
+        };
+        let guide = match &mut self.guide {
+            Some(guide) => guide,
+            none => none.insert(Client::connect_within(&address, login, SURVEY_WITHIN)?),
+        };
+        if let Some((name, _)) = &self.url.sentinel {
+            return Ok(vec![ask_sentinel(guide, name)?]);
+        }
+        let primaries = members::primaries(guide)?.unwrap_or_default();
+        let replicas =
+            primaries.iter().flat_map(|primary| primary.replicas.iter().map(|(_, address)| address));
+        let known: Vec<_> =
+            primaries.iter().map(|one| &one.address).chain(replicas).chain(&self.url.seeds).collect();
+        self.guides.retain(|guide| *guide == address || known.contains(&guide));
+        for other in known {
+            if !self.guides.contains(other) {
+                self.guides.push_back(other.clone());
+            }
+        }
+        let mut addresses: Vec<_> =
+            primaries.into_iter().filter(Primary::is_needed).map(|primary| primary.address).collect();
+        addresses.sort();
+        Ok(addresses)
+    }
+
+    fn connect(&mut self, address: &Address) -> Step<&mut Connection> {
+        if !self.connections.contains_key(address) {
+            let mut client = Client::connect_within(address, &self.url.login, SURVEY_WITHIN)?;
+            let writes = self.purpose == Purpose::Writing;
+            client.try_call(&["CLIENT", "SETNAME", if writes { WRITER } else { READER }])?;
+            // With this name, the port of a core describes whole nodes.
+            client.try_call(&["CLIENT", "SETINFO", "LIB-NAME", "ringslot"])?;
+            // Reads must not change which keys are evicted.
+            client.try_call(&["CLIENT", "NO-TOUCH", if writes { "OFF" } else { "ON" }])?;
+            let limits = Limits::of_all([&mut client].into_iter())?;
+            let allowed = client.try_call(&["CONFIG", "GET", "cluster-allow-cross-slot"])?;
+            let crosses_slots = !self.is_cluster
+                || matches!(allowed, Response::Array(pair) if pair.contains(&Response::Text(b"yes".into())));
+            let connection =
+                Connection { client, highest_database: 0, limits, crosses_slots, is_only_writer: false };
+            self.connections.insert(address.clone(), connection);
+        }
+        Ok(self.connections.get_mut(address).expect("the connection was just made"))
+    }
+}
+
+fn ask_sentinel(sentinel: &mut Client, name: &str) -> Step<Address> {
+    let primary = match sentinel.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])? {
+        Response::Array(parts) => match &parts[..] {
+            [Response::Text(host), Response::Text(port)] => {
+                format!("{}:{}", host.escape_ascii(), port.escape_ascii()).parse().ok()
+            }
+            _ => None,
+        },
+        _ => None,
+    };
+    primary.ok_or_else(|| {
+        Fault::Passing(format!("the Sentinel {} knows no primary {name:?}", sentinel.address()))
+    })
+}
+
+/// Reads the answers of a node to a survey, and adds its slots that move.
+fn read_node(connection: &mut Connection, is_cluster: bool, moving: &mut SlotSet) -> Step<Node> {
+    let client = &mut connection.client;
+    let address = client.address().clone();
+    let unfit = |why: &str| Fault::Passing(format!("{address} {why}"));
+    client.set_patience(SURVEY_WITHIN)?;
+    let mut read = || match client.read()? {
+        Response::Text(text) => Ok(Info::of(&text)),
+        Response::Error(error) => Err(unfit(&format!("answers: {error}"))),
+        _ => Err(unfit("does not describe itself")),
+    };
+    let (info, mut slots) = (read()?, SlotSet::full());
+    if info.is_replica() {
+        return Err(unfit("is a replica, and the mirror needs its primary"));
+    }
+    if info.number("loading") == 1 {
+        return Err(unfit("is loading its data"));
+    }
+    if is_cluster {
+        let is_ok = read()?.text("cluster_state") == "ok";
+        let own = members::own(&read()?.0, &address).ok_or_else(|| unfit("is not a primary any more"))?;
+        if !is_ok && !own.slots.is_empty() {
+            return Err(unfit("says that its cluster is down"));
+        }
+        moving.union_with(&own.leaving.keys().chain(&own.arriving).copied().collect());
+        slots = own.slots;
+    }
+    client.set_patience(ANSWER_WITHIN)?;
+    let major = info.text("redis_version").split('.').next().and_then(|major| major.parse::<u32>().ok());
+    Ok(Node {
+        id: Node::id_of(&address, &info),
+        address,
+        slots,
+        keys: info.databases().map(|(_, keys)| keys).fold(0, u64::saturating_add),
+        formats: Formats::of_info(&info.0),
+        limits: connection.limits,
+        is_ringslot: !info.text("ringslot_version").is_empty(),
+        tells_expiry: major >= Some(7),
+        crosses_slots: connection.crosses_slots,
+        info,
+    })
+}
+
+impl Node {
+    /// Returns the name of the process that has sent an INFO.
+    pub fn id_of(address: &Address, info: &Info) -> String {
+        match info.text("run_id") {
+            "" => address.to_string(),
+            id => id.to_owned(),
+        }
+    }
+}
+
+fn changes(before: &[Node], now: &[Node], moving: [&SlotSet; 2]) -> Changes {
+    let mut changes = Changes { lost: SlotSet::new(), moved: moving[0].clone(), evicting: None };
+    changes.moved.union_with(moving[1]);
+    let mut is_any_gone = false;
+    for old in before {
+        let mut left = old.slots.clone();
+        match now
+            .iter()
+            .find(|new| new.id == old.id && new.info.replication_id() == old.info.replication_id())
+        {
+            Some(new) => {
+                left.difference_with(&new.slots);
+                if new.info.number("evicted_keys") > old.info.number("evicted_keys") {
+                    changes.evicting = Some(new.address.clone());
+                }
+            }
+            None => is_any_gone = true,
+        }
+        changes.moved.union_with(&left);
+    }
+    // A slot may have moved to a primary just before that was replaced.
+    if is_any_gone {
+        changes.lost = changes.moved.clone();
+    }
+    changes
+}
