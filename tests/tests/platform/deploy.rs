@@ -139,6 +139,16 @@ fn the_timer_and_the_cron_job_keep_backups_in_s3() {
     });
 }
 
+#[test]
+#[ignore = "needs Valkey, BullMQ, HAProxy, SeaweedFS and rclone: make test-all"]
+fn the_manual_leads_from_sentinel_to_production_and_a_restored_backup() {
+    in_own_network(|| {
+        let s3 = S3::start();
+        let path = format!("{}:{}", rclone_folder().display(), path_with_redis_tools().to_string_lossy());
+        run_by(Command::new(installed("unshare")).envs(s3.environment()).env("PATH", path), "production.py");
+    });
+}
+
 /// These tests need helm, which `make test-peers` installs.
 mod peers {
     use super::run_isolated;
