@@ -5,7 +5,7 @@
 
 mod field;
 
-pub(crate) use field::{parse_epsilon, Field, Kind};
+pub(crate) use field::{parse_epsilon, Field, Kind, EF_RUNTIME, EPSILON};
 
 use crate::arguments::{keyword, Arguments};
 use crate::content::Root;
@@ -205,7 +205,7 @@ impl Definition {
         let mut compared = self.clone();
         for field in &mut compared.fields {
             if let Kind::Vector { graph: Some(graph), .. } = &mut field.kind {
-                graph.epsilon = field::EPSILON;
+                graph.epsilon = EPSILON;
             }
         }
         compared.arguments()

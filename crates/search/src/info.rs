@@ -1,6 +1,6 @@
 //! The reply of FT.INFO. redisvl makes a schema of it, and reads `index_definition` and `attributes` by position.
 
-use crate::definition::{Definition, Field, Kind};
+use crate::definition::{Definition, Field, Kind, EF_RUNTIME, EPSILON};
 use crate::text::Language;
 use crate::value::format_number;
 use resp::Reply;
@@ -139,6 +139,13 @@ fn describe_field(field: &Field, is_resp3: bool) -> Info<'_> {
             if let Some(graph) = graph {
                 pairs.push(("M", Info::Integer(graph.m as u64)));
                 pairs.push(("ef_construction", Info::Integer(graph.ef_construction as u64)));
+                // Redis tells neither, but a copy of the index needs them.
+                if graph.ef_runtime != EF_RUNTIME {
+                    pairs.push(("ef_runtime", Info::Integer(graph.ef_runtime as u64)));
+                }
+                if graph.epsilon != EPSILON {
+                    pairs.push(("epsilon", Info::Double(graph.epsilon)));
+                }
             }
         }
     }

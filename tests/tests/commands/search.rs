@@ -119,6 +119,7 @@ fn a_user_needs_every_key_that_an_index_may_have() {
             "FT.AGGREGATE books * LOAD *",
             "FT.INFO books",
             "FT.ALIASUPDATE shop books",
+            "FT.ALIASLIST books",
             script,
         ] {
             assert_eq!(call(&mut client, line).is_error(), !reads, "{rules}: {line}");
@@ -133,6 +134,22 @@ fn a_user_needs_every_key_that_an_index_may_have() {
         call(&mut admin, "ACL LOG 1").items()[0].items().iter().map(Value::text).collect::<Vec<_>>()
     )
     .contains("book:*"));
+}
+
+#[test]
+fn an_index_lists_its_own_aliases() {
+    let server = Setup::subject(1).start();
+    let mut client = server.client();
+    for line in [CREATE, "FT.CREATE other SCHEMA a TAG", "FT.ALIASADD shop books", "FT.ALIASADD all books"] {
+        call(&mut client, line).ok();
+    }
+    assert_eq!(call(&mut client, "FT.ALIASLIST other"), Value::Array(vec![]));
+    for line in ["FT.ALIASLIST shop", "FT.ALIASLIST none"] {
+        assert_eq!(call(&mut client, line), Value::Error("Unknown index name".into()));
+    }
+    call(&mut client, "HELLO 3");
+    let aliases = ["all", "shop"].map(|alias| Value::Bulk(alias.into()));
+    assert_eq!(call(&mut client, "FT.ALIASLIST books"), Value::Set(aliases.into()));
 }
 
 #[test]

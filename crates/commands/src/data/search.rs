@@ -41,6 +41,7 @@ pub(crate) const TABLE: &[Command] = &[
     defining("ft.aliasadd", 3, define::ALIAS),
     defining("ft.aliasupdate", 3, define::ALIAS),
     defining("ft.aliasdel", 2, define::UNALIAS),
+    reading("ft.aliaslist", 2, Run::Here(ask::list_aliases)),
     reading("ft.search", -3, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft.aggregate", -3, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft.info", 2, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),

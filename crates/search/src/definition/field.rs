@@ -57,6 +57,8 @@ pub struct Graph {
     pub epsilon: f64,
 }
 
+/// The default of [`Graph::ef_runtime`].
+pub const EF_RUNTIME: usize = 10;
 /// The default of [`Graph::epsilon`].
 pub const EPSILON: f64 = 0.01;
 
@@ -205,7 +207,7 @@ fn parse_vector(args: &mut Arguments<'_>) -> Result<Kind> {
     let algorithm = args.value("VECTOR")?;
     let mut graph = match keyword(algorithm).as_str() {
         "FLAT" => None,
-        "HNSW" => Some(Graph { m: 16, ef_construction: 200, ef_runtime: 10, epsilon: EPSILON }),
+        "HNSW" => Some(Graph { m: 16, ef_construction: 200, ef_runtime: EF_RUNTIME, epsilon: EPSILON }),
         "SVS-VAMANA" => return Err(Error::unsupported("SVS-VAMANA")),
         _ => return Err(Error::bad_value("vector similarity algorithm", algorithm)),
     };

@@ -216,3 +216,16 @@ pub(super) fn list(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Outcome
     catalog.indexes().take(count).for_each(|index| reply.bulk(index.definition.name()));
     Ok(())
 }
+
+/// FT.ALIASLIST index. As in Redis, an alias does not stand for its index here.
+pub(super) fn list_aliases(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Outcome {
+    let name = args.get(1);
+    if index_of(cx, args, 1)?.definition.name() != name {
+        return Err(CommandError::unknown_index());
+    }
+    let catalog = cx.facts.node.definitions.catalog();
+    let aliases = catalog.aliases().iter().filter(|(_, index)| *index == name);
+    reply.set(aliases.clone().count());
+    aliases.for_each(|(alias, _)| reply.bulk(alias));
+    Ok(())
+}

@@ -20,6 +20,7 @@ pub(super) const DOCS: &[Doc] = &[
         .args(QUERY),
     doc("ft.aliasadd", "1.0.0", "O(1)", "Gives an index another name.").args(ALIAS),
     doc("ft.aliasdel", "1.0.0", "O(1)", "Removes an alias.").args(&[string("alias")]),
+    doc("ft.aliaslist", "8.10.0", "O(N) for N aliases.", "Lists the aliases of an index.").args(&[INDEX]),
     doc("ft.aliasupdate", "1.0.0", "O(1)", "Lets an alias stand for this index.").args(ALIAS),
     doc("ft.alter", "1.0.0", "O(N) for N keys, in the background.", "Adds fields to an index.").args(&[
         INDEX,
