@@ -38,6 +38,7 @@ pub mod generator;
 pub mod http;
 pub mod launcher;
 pub mod memory;
+pub mod mirror;
 pub mod moments;
 pub mod namespaces;
 pub mod needs;

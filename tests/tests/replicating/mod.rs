@@ -2,6 +2,7 @@
 
 mod acknowledgements;
 mod aside;
+mod mirror;
 mod mixed_writes;
 mod propagation;
 mod replay;

@@ -28,18 +28,18 @@ const WRITES: u64 = 20;
 const PERIODS: [(&str, &str); 2] = [("INFO-PERIOD", "1000"), ("PUBLISH-PERIOD", "500")];
 
 /// Some sentinels that watch one primary. They end when this value is dropped.
-struct Sentinels {
-    ports: Vec<u16>,
+pub struct Sentinels {
+    pub ports: Vec<u16>,
     children: Vec<Child>,
     dir: TempDir,
 }
 
 impl Sentinels {
-    /// Starts the sentinels at consecutive ports.
-    fn start(primary: u16) -> Sentinels {
+    /// Starts so many sentinels at consecutive ports. A single one fails over only on request.
+    pub fn start(count: u16, primary: u16) -> Sentinels {
         let dir = TempDir::new("sentinels");
-        let first = free_row(SENTINELS);
-        let ports: Vec<u16> = (first..first + SENTINELS).collect();
+        let first = free_row(count);
+        let ports: Vec<u16> = (first..first + count).collect();
         let start = |port: &u16| {
             let config = dir.path().join(format!("{port}.conf"));
             let text = format!(
@@ -138,7 +138,7 @@ fn sentinels_replace_a_primary_and_bring_it_back() {
     let (first, second) = (start(), start());
     follow(&mut second.client(), first.port());
     wait_in_sync(&mut first.client(), &mut second.client());
-    let sentinels = Sentinels::start(first.port());
+    let sentinels = Sentinels::start(SENTINELS, first.port());
     sentinels.wait_in_order();
     let mut program = redis_py("redis_py_sentinel.py");
     program.args(["node", &sentinels.ports[0].to_string()]);
