@@ -399,7 +399,7 @@ bench: compiler redis $(if $(BENCH_ARGS),,node) $(if $(filter vectors search,$(o
 bench: ## Compare with every Redis and Valkey that is installed; `make peers` adds the newest [BENCH_ARGS]
 	cargo build --release --bin ringslot
 	export RINGSLOT_BIN="$(TARGET)/release/ringslot"
-	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),for measurement in compare shipped jobs many-cores waking busiest-thread further-types vectors search growth; do benches/run $$measurement; done)
+	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),for measurement in compare shipped jobs many-cores waking busiest-thread further-types vectors search growth mirror; do benches/run $$measurement; done)
 
 .PHONY: bench-python
 bench-python:

@@ -3,6 +3,7 @@
 mod cluster {
     pub mod failovers;
     pub mod huge_move;
+    pub mod mirror;
     pub mod moves;
     pub mod rebalance;
     pub mod sync;
@@ -89,6 +90,7 @@ pub enum Measurement {
     Rebalance(cluster::rebalance::Options),
     Sync(cluster::sync::Options),
     SyncCommit(cluster::sync_commit::Options),
+    Mirror(cluster::mirror::Options),
     Chart(chart::Options),
     Train(train::Options),
 }
@@ -128,6 +130,7 @@ impl Measurement {
             Measurement::Rebalance(options) => cluster::rebalance::run(options),
             Measurement::Sync(options) => cluster::sync::run(options),
             Measurement::SyncCommit(options) => cluster::sync_commit::run(options),
+            Measurement::Mirror(options) => cluster::mirror::run(options),
             Measurement::Chart(options) => chart::run(options),
             Measurement::Train(options) => train::run(options),
         }
