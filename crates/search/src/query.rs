@@ -7,6 +7,7 @@ mod clauses;
 mod grammar;
 mod scanner;
 mod similarity;
+mod terms;
 
 pub use clauses::{circle, range};
 pub use grammar::{parse, Settings};

@@ -62,6 +62,49 @@ fn finds(node: &mut Node, options: &str, cases: &[(&str, &str)]) {
 }
 
 #[test]
+fn a_parameter_finds_the_document_with_its_text() {
+    let texts = [
+        "red fox",
+        "Wi-Fi",
+        "O'Brien",
+        "hello?",
+        " otter ",
+        "up\\-down",
+        "state of the",
+        "@x:{y} | -z*",
+        "“我用redis编程”",
+    ];
+    for (language, text) in ["english", "chinese"].into_iter().flat_map(|it| texts.map(|text| (it, text))) {
+        let mut node = node(&format!("i LANGUAGE {language} SCHEMA t TEXT"), &["other t 'red badger'"]);
+        node.put(b"typed", Stored::hash(&["t", text]), None);
+        for query in ["$q", "@t:$q", "@t:($q)", "$q*", "*$q", "*$q*", "%$q%", "$q=>{$slop:0;$inorder:true}"] {
+            let mut command = split(&format!("FT.SEARCH i {query} NOCONTENT DIALECT 2 PARAMS 2 q"));
+            command.push(text.into());
+            assert_eq!(show(&node.ask(&command).unwrap()), "[1 typed]", "{query} with {text} in {language}");
+        }
+    }
+}
+
+#[test]
+fn a_parameter_is_one_clause_without_operators() {
+    let cases = [
+        ("$two", "a"),
+        ("-$two", "b c d"),
+        ("@body:$two", "a"),
+        ("@title:$two", ""),
+        ("$two=>{$inorder: true}", ""),
+        ("($two)=>{$slop: 0}", ""),
+        ("$begun*", "d"),
+        ("$begun", ""),
+        ("$either", ""),
+        ("red $star", ""),
+        ("$escaped", "d"),
+    ];
+    let options = "DIALECT 2 PARAMS 10 two 'low apple' begun 'red wi' either pear|wine star * escaped a-b";
+    finds(&mut shop(), options, &cases);
+}
+
+#[test]
 fn words() {
     let cases = [
         ("RED", "a b d"),

@@ -1,4 +1,4 @@
-//! The operators of the query language, and words.
+//! The operators of the query language, and phrases.
 //!
 //! ```text
 //!     dialect 2     query = all ('|' all)*          all = clause+          `-`, `~` and `@field:` take one clause
@@ -9,6 +9,7 @@
 //! A stop word parses to `None`, and so does a clause that has nothing else.
 
 use super::scanner::Parser;
+use super::terms::Form;
 use super::{Fields, Id, Node, Proximity, Query};
 use crate::definition::{Definition, Kind};
 use crate::error::{shown, Error, Result};
@@ -80,7 +81,7 @@ impl Parser<'_> {
         self.join_all(parts)
     }
 
-    fn join_all(&mut self, parts: Vec<Id>) -> Result<Option<Id>> {
+    pub(super) fn join_all(&mut self, parts: Vec<Id>) -> Result<Option<Id>> {
         let proximity = self.settings.proximity;
         self.join(parts, |parts| Node::And(parts, proximity))
     }
@@ -124,7 +125,7 @@ impl Parser<'_> {
             }
             b'@' => self.field_clause(fields),
             b'"' | b'\'' => self.phrase(fields),
-            b'%' => self.fuzzy(fields).map(Some),
+            b'%' => self.fuzzy(fields),
             _ if self.take_here("ismissing(") => self.missing().map(Some),
             _ if self.settings.dialect == 1 && self.is_at_word() => {
                 let mut words = Vec::from_iter(self.word_clause(fields)?);
@@ -162,20 +163,9 @@ impl Parser<'_> {
         if star_before && !self.is_at_word() && !self.rest().starts_with(b"$") {
             return self.add(Node::All).map(Some);
         }
-        let word = self.term()?;
-        let star_behind = self.take_here("*");
-        if star_before || star_behind {
-            return self
-                .add(Node::Words { pattern: Pattern::affix(star_before, word, star_behind), fields })
-                .map(Some);
-        }
-        if word.is_empty() {
-            return self.empty_text(fields).map(Some);
-        }
-        let mut pieces = Vec::new();
-        text::split_ideographs(&word, self.settings.language, &mut |piece| pieces.push(piece.to_vec()));
-        let stems = pieces.len() == 1 && !self.settings.is_verbatim;
-        self.words(pieces, fields, stems)
+        let term = self.term()?;
+        let form = Form::Stars { before: star_before, behind: self.take_here("*") };
+        self.add_term(term, form, fields)
     }
 
     fn phrase(&mut self, fields: Fields) -> Result<Option<Id>> {
@@ -193,7 +183,7 @@ impl Parser<'_> {
     }
 
     /// Adds words that have to follow each other.
-    fn words(&mut self, words: Vec<Vec<u8>>, fields: Fields, stems: bool) -> Result<Option<Id>> {
+    pub(super) fn words(&mut self, words: Vec<Vec<u8>>, fields: Fields, stems: bool) -> Result<Option<Id>> {
         let mut parts = Vec::new();
         for text in words {
             if self.settings.keeps_stop_words || !self.definition.is_stop_word(&text) {
@@ -205,7 +195,7 @@ impl Parser<'_> {
         self.join(parts, |parts| Node::And(parts, PHRASE))
     }
 
-    fn empty_text(&mut self, fields: Fields) -> Result<Id> {
+    pub(super) fn empty_text(&mut self, fields: Fields) -> Result<Id> {
         if fields & self.text_fields(|_, index_empty| index_empty) == 0 {
             return Err(super::clauses::needs_index_empty());
         }
@@ -220,11 +210,11 @@ impl Parser<'_> {
         })
     }
 
-    fn fuzzy(&mut self, fields: Fields) -> Result<Id> {
+    fn fuzzy(&mut self, fields: Fields) -> Result<Option<Id>> {
         let distance = (0..3).take_while(|_| self.take("%")).count();
         self.skip_spaces();
-        let word = String::from_utf8(self.term()?).map_err(|_| self.error())?;
+        let term = self.term()?;
         (0..distance).try_for_each(|_| self.expect("%"))?;
-        self.add(Node::Words { pattern: Pattern::Fuzzy(word, distance), fields })
+        self.add_term(term, Form::Fuzzy(distance), fields)
     }
 }

@@ -5,6 +5,7 @@ use crate::definition::Definition;
 use crate::error::{shown, Error, Result};
 use crate::limits::{CLAUSES, PATTERNS, PATTERN_BYTES, QUERY_BYTES};
 use crate::text::{self, Pattern};
+use std::collections::BTreeMap;
 
 /// The punctuation that has a meaning. All other separates words, as in a document.
 const SIGNS: &[u8] = b"()[]{}|@:;$%*-~\"'";
@@ -16,6 +17,8 @@ pub struct Parser<'a> {
     pub at: usize,
     pub depth: usize,
     pub query: Query,
+    /// For the clause of each parameter that was split, the clause of its words. `$slop` and `$inorder` apply to that one.
+    pub split_parameters: BTreeMap<Id, Id>,
     patterns: usize,
     /// The bytes of the query and of the parameters that it has used.
     bytes: usize,
@@ -31,6 +34,7 @@ impl<'a> Parser<'a> {
             at: 0,
             depth: 0,
             query: Query::default(),
+            split_parameters: BTreeMap::new(),
             patterns: 0,
             bytes: text.len(),
         })
@@ -130,13 +134,6 @@ impl<'a> Parser<'a> {
         self.bytes += value.len();
         QUERY_BYTES.check(self.bytes)?;
         Ok(value)
-    }
-
-    /// Takes a word or a parameter, in lower case.
-    pub fn term(&mut self) -> Result<Vec<u8>> {
-        let mut term = if self.take_here("$") { self.parameter()?.to_vec() } else { self.word()? };
-        text::lower(&mut term);
-        Ok(term)
     }
 
     /// Takes a parameter, or a text up to the next space or sign: a number, a unit or the value of an attribute.

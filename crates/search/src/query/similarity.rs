@@ -101,10 +101,11 @@ impl Parser<'_> {
     /// Parses what follows `=>{`, and returns the clause with these attributes.
     pub(super) fn attributes(&mut self, clause: Option<Id>) -> Result<Option<Id>> {
         let mut weight = None;
+        let target = clause.map(|id| self.split_parameters.get(&id).copied().unwrap_or(id));
         while let Some(name) = self.attribute_name()? {
             let value = self.value()?;
             let bad = || Error::bad_value(&name, value);
-            match (name.as_str(), clause.map(|id| &mut self.query.nodes[id])) {
+            match (name.as_str(), target.map(|id| &mut self.query.nodes[id])) {
                 ("WEIGHT", _) => {
                     weight =
                         Some(parse_number(value).filter(|n| n.is_finite() && *n >= 0.0).ok_or_else(bad)?);
