@@ -12,7 +12,9 @@
 //! 4. A cursor skips a document that has gone or does not match any more, and fills its batch with the next ones. A document whose
 //!    sort key has changed keeps its place.
 //! 5. A cursor in the order of keys holds one page of them, and asks for those behind its last key. Any other holds all its rows.
+//! 6. FT.HYBRID is three requests in turn: two searches whose rows go to the fusion, and a pipeline whose rows come from it.
 
+mod fusion;
 mod layout;
 mod merge;
 
@@ -22,8 +24,9 @@ use crate::error::Result;
 use crate::limits::{RESULT_BYTES, ROWS};
 use crate::part::{Part, Round, Window};
 use crate::pipeline::{Groups, Packed, Presence, Row, Stage};
-use crate::request::{Deferred, Request};
+use crate::request::{Deferred, Hybrid, Request};
 use crate::BYTES_A_UNIT;
+use fusion::{Fusion, Then};
 use merge::Merge;
 use resp::{Protocol, Reply};
 use std::collections::VecDeque;
@@ -76,6 +79,8 @@ pub struct Answer {
     written: usize,
     wanted: usize,
     has_replied: bool,
+    /// Takes the rows in place of the reply, while the request is a search of FT.HYBRID.
+    fusion: Option<Box<Fusion>>,
 }
 
 /// The rows that are not written yet.
@@ -152,11 +157,23 @@ impl Answer {
             written: 0,
             wanted: request.cursor().map_or(usize::MAX, |cursor| cursor.count),
             has_replied: false,
+            fusion: None,
             request,
         }
     }
 
-    /// Returns the request.
+    /// Returns the answer to FT.HYBRID, which needs the parts of the first round of its text search.
+    pub fn hybrid(hybrid: Hybrid, protocol: Protocol) -> Answer {
+        let first = Answer::new(Arc::clone(&hybrid.text.request), protocol, PAGE_ROWS);
+        Answer { fusion: Some(Box::new(Fusion::new(hybrid))), ..first }
+    }
+
+    /// Returns the command that stands for the present request, unless that is the command of the client.
+    pub fn command(&self) -> Option<&[Vec<u8>]> {
+        self.fusion.as_ref().map(|fusion| &fusion.search().command[..])
+    }
+
+    /// Returns the present request. Only the first request of an answer may need statistics.
     pub fn request(&self) -> &Arc<Request> {
         &self.request
     }
@@ -169,7 +186,7 @@ impl Answer {
     /// Returns the bytes that the answer holds.
     pub fn memory(&self) -> usize {
         let parts = self.loading.iter().flat_map(|loading| &loading.parts).map(Part::memory).sum::<usize>();
-        self.rows.bytes + self.text.len() + parts + self.merge.as_ref().map_or(0, |merge| merge.memory())
+        self.row_bytes() + self.text.len() + parts + self.merge.as_ref().map_or(0, |merge| merge.memory())
     }
 
     /// Returns whether the next reply of a cursor, with `count` rows or as many as before, needs no round.
@@ -207,17 +224,26 @@ impl Answer {
 
     /// Does a step of about this budget. Fails beyond a limit, and then the answer is of no further use.
     pub fn step(&mut self, budget: usize) -> Result<Need> {
-        let need = self.work_some(budget.max(1))?;
-        RESULT_BYTES.check(self.rows.bytes.max(self.text.len())).map(|()| need)
+        let need = match self.work_some(budget.max(1))? {
+            Need::Nothing => self.fuse_some(budget.max(1)),
+            need => need,
+        };
+        RESULT_BYTES.check(self.row_bytes().max(self.text.len())).map(|()| need)
     }
 
     /// Writes the reply. For a cursor, the caller adds the number of the cursor. Returns whether a further batch follows: clients
-    /// expect one after a full batch, also if that has the last rows.
-    pub fn write(&mut self, reply: &mut Reply) -> bool {
+    /// expect one after a full batch, also if that has the last rows. FT.HYBRID shows `spent_ns`, the time of the work.
+    pub fn write(&mut self, spent_ns: u64, reply: &mut Reply) -> bool {
         let (text, count) = (std::mem::take(&mut self.text), std::mem::take(&mut self.written));
         // A batch behind the last row counts nothing.
         let total = if std::mem::replace(&mut self.has_replied, true) && count == 0 { 0 } else { self.total };
-        reply.append(self.request.layout.frame(text, count, total, self.request.cursor().is_some()));
+        reply.append(self.request.layout.frame(
+            text,
+            count,
+            total,
+            self.request.cursor().is_some(),
+            spent_ns,
+        ));
         count == self.wanted
     }
 
@@ -225,7 +251,38 @@ impl Answer {
     pub fn abandon(self) -> Vec<Part> {
         let mut parts = self.merge.map_or_else(Vec::new, |merge| merge.abandon());
         parts.push(Part::litter(self.rows.all.into(), Groups::default()));
+        parts.extend(self.fusion.into_iter().flat_map(|fusion| fusion.abandon()));
         parts
+    }
+
+    fn row_bytes(&self) -> usize {
+        self.rows.bytes + self.fusion.as_ref().map_or(0, |fusion| fusion.memory())
+    }
+
+    /// Goes on with FT.HYBRID when the present request has given all its rows (rule 6).
+    fn fuse_some(&mut self, budget: usize) -> Need {
+        let Some(fusion) = &mut self.fusion else { return Need::Nothing };
+        match fusion.step(budget) {
+            Then::Step => Need::Step,
+            Then::Search(request) => {
+                self.begin_request(request);
+                Need::Parts
+            }
+            Then::Pipeline(request, part) => {
+                self.fusion = None;
+                self.begin_request(request);
+                self.handle_parts(vec![*part]);
+                Need::Step
+            }
+        }
+    }
+
+    /// Begins a request, and keeps only the fusion.
+    fn begin_request(&mut self, request: Arc<Request>) {
+        *self = Answer {
+            fusion: self.fusion.take(),
+            ..Answer::new(request, self.text.protocol(), self.page_rows)
+        };
     }
 
     fn work_some(&mut self, budget: usize) -> Result<Need> {
@@ -249,6 +306,11 @@ impl Answer {
                 return Ok(Need::Step);
             }
             let Some(row) = self.rows.pop() else { return Ok(self.ask_for_more()) };
+            if let Some(fusion) = &mut self.fusion {
+                work += 2 * ROW_COST + row.values.len();
+                fusion.add(row);
+                continue;
+            }
             let before = self.text.len();
             if row.presence == Presence::Whole {
                 self.request.layout.write(&row, &mut self.text);
@@ -343,8 +405,11 @@ impl Answer {
     }
 
     fn begin_again(&mut self) -> Need {
-        let fresh = Answer::new(Arc::clone(&self.request), self.text.protocol(), self.page_rows);
-        let Answer { attempts, window, .. } = std::mem::replace(self, fresh);
+        let (attempts, window) = (self.attempts, std::mem::take(&mut self.window));
+        self.begin_request(Arc::clone(&self.request));
+        if let Some(fusion) = &mut self.fusion {
+            fusion.restart_search();
+        }
         self.attempts = attempts + 1;
         let ((skipped, most), keep) = (self.request.page(), self.request.plan.keep);
         let moves_rows = |stage: &Stage| matches!(stage, Stage::Sort(_) | Stage::Filter(_));

@@ -1,6 +1,6 @@
 //! Reads the arguments of a command from left to right.
 
-use crate::error::{Error, Result};
+use crate::error::{shown, Error, Result};
 use crate::limits::ARGUMENTS;
 use crate::value::parse_number;
 
@@ -35,6 +35,15 @@ impl<'a> Arguments<'a> {
         is_there
     }
 
+    /// Takes a keyword that has to come next.
+    pub fn expect(&mut self, keyword: &str) -> Result<()> {
+        if self.take(keyword) {
+            return Ok(());
+        }
+        let place = self.next().map_or_else(|| "the end".into(), |next| format!("`{}`", shown(next)));
+        Err(Error::new(format_args!("Syntax error: expected {keyword} at {place}")))
+    }
+
     /// Takes the value of an option.
     pub fn value(&mut self, option: &str) -> Result<&'a [u8]> {
         self.next().ok_or_else(|| Error::new(format_args!("Bad arguments for {option}: a value is missing")))
@@ -64,6 +73,12 @@ impl<'a> Arguments<'a> {
         let all = list.to_vec();
         self.at += count;
         Ok(Arguments { all, at: 0 })
+    }
+
+    /// Takes a list, if a count follows.
+    pub fn optional_list(&mut self, option: &str) -> Result<Option<Arguments<'a>>> {
+        let has_count = self.rest().first().is_some_and(|next| parse_count(next).is_some());
+        has_count.then(|| self.list(option)).transpose()
     }
 
     /// Takes `AS name`, if that follows.

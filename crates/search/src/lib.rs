@@ -1,4 +1,4 @@
-//! Search: indexes over hashes and JSON documents, and the queries of FT.SEARCH and FT.AGGREGATE, without keys, cores or time.
+//! Search: indexes over hashes and JSON documents, and the queries of FT.SEARCH, FT.AGGREGATE and FT.HYBRID, without keys, cores or time.
 //!
 //! ```text
 //!     FT.CREATE --> Definition --> an Index for each slice <-- update, remove: the keys that have changed
@@ -41,7 +41,7 @@ pub use error::Error;
 pub use index::Index;
 pub use info::{write_info, Figures};
 pub use part::{Part, Round, Window};
-pub use request::{CursorOptions, Request};
+pub use request::{CursorOptions, Hybrid, Request};
 pub use run::{Corpus, Run, Statistics};
 
 /// So many bytes are copied for one unit of work.

@@ -9,9 +9,13 @@
 
 mod aggregate;
 mod columns;
+mod hybrid;
 mod options;
 mod reducers;
 mod search;
+
+pub use hybrid::Hybrid;
+pub(crate) use hybrid::{HybridScore, Method, Search};
 
 use crate::answer::Layout;
 use crate::definition::Definition;
@@ -54,6 +58,8 @@ pub(crate) enum Origin {
     Score,
     /// The distance from a probe of the query.
     Distance(usize),
+    /// The fusion of FT.HYBRID fills the column.
+    Hybrid(HybridScore),
     MatchedTerms,
     /// A NUMERIC field, which the index has.
     Number(usize),

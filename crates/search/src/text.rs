@@ -40,6 +40,18 @@ pub fn can_be_escaped(byte: u8) -> bool {
     !byte.is_ascii_alphanumeric()
 }
 
+/// Returns a name with the backslashes that make it one word in a query.
+pub fn escape(mut name: &[u8]) -> Vec<u8> {
+    let mut word = Vec::new();
+    while !name.is_empty() {
+        let (length, is_in_words) = classify(name);
+        word.extend((!is_in_words).then_some(b'\\'));
+        word.extend_from_slice(&name[..length]);
+        name = &name[length..];
+    }
+    word
+}
+
 /// Appends the word at the beginning of a text, without the backslashes. Returns how many bytes of the text it took.
 pub fn take_word(text: &[u8], word: &mut Vec<u8>) -> usize {
     let (mut at, mut copied) = (0, 0);

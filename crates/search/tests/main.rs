@@ -4,6 +4,7 @@
 #![allow(clippy::duplicate_mod)]
 
 mod commands;
+mod hybrid;
 mod model;
 mod mutated;
 mod recorded;

@@ -1,7 +1,7 @@
 //! Definitions, documents, queries and pipelines of search, with any arguments.
 //!
 //! A line is a command, and tabs separate its arguments. Its first byte says which: `c` FT.CREATE, `l` FT.ALTER, `h` a hash, `j` a JSON
-//! document, `s` FT.SEARCH, `a` FT.AGGREGATE, `p` the bytes of a part. Nothing may panic, a definition has to come back from its
+//! document, `s` FT.SEARCH, `a` FT.AGGREGATE, `y` FT.HYBRID, `p` the bytes of a part. Nothing may panic, a definition has to come back from its
 //! arguments, and a search has to give the same in one step on one index as in many steps on three.
 
 #[path = "../../../crates/search/tests/support/mod.rs"]
@@ -64,6 +64,10 @@ pub fn check(input: &[u8]) {
                 if answer.step(usize::MAX) == Ok(Need::Nothing) {
                     show(&bytes_of(&mut answer));
                 }
+            }
+            b'y' => {
+                args.insert(0, "FT.HYBRID".into());
+                ask(&mut both, &args, true);
             }
             _ => {
                 args.insert(0, if kind == b'a' { "FT.AGGREGATE" } else { "FT.SEARCH" }.into());

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use crate::access::acl_cluster::join;
-use crate::commands::search::{book, call, read_all, thick_book, total, CREATE};
+use crate::commands::search::{book, call, read_all, thick_book, total, ADD_VECTOR, CREATE};
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::nodes::{self, add_replica, await_synchronization, join_halves};
 use ringslot_tests::program::Program;
@@ -96,6 +96,33 @@ fn each_node_answers_as_a_single_node_does() {
     await_names(&[&a, &b, &replica], &[]);
     wait_in_sync(&mut a.client(), &mut replica.client());
     assert_eq!([&a, &replica].map(|server| call(&mut server.client(), "DBSIZE").integer()), [0, 0]);
+}
+
+#[test]
+fn a_hybrid_search_gives_the_same_on_shards_on_one_core_and_in_a_transaction() {
+    let ([a, b], single) = (two_shards(&node()), Setup::subject(1).start());
+    for servers in [&[&a, &b][..], &[&single]] {
+        add_books(servers, 300);
+        for line in [CREATE, ADD_VECTOR, "FT.ALIASADD shop books"] {
+            call(&mut servers[0].client(), line).ok();
+        }
+    }
+    for options in [
+        "COMBINE RRF 2 CONSTANT 1 LIMIT 3 10",
+        "KNN 2 K 30 FILTER @shelf:{s3} COMBINE LINEAR 2 WINDOW 40 LOAD 3 @__key @__score @title",
+        "RANGE 2 RADIUS 30 COMBINE RRF 2 WINDOW 200 GROUPBY 1 @shelf REDUCE SUM 1 @__score SORTBY 1 @shelf",
+    ] {
+        let line = format!("FT.HYBRID shop SEARCH $q VSIM @v $v {options} PARAMS 4 q run,long v 1955");
+        let expected = call(&mut single.client(), &line);
+        assert_eq!(expected.items()[3].items().len(), 10, "{line}");
+        let transaction = single.client().pipeline(&["MULTI", &line, "EXEC"].map(args));
+        for reply in
+            [&call(&mut a.client(), &line), &call(&mut b.client(), &line), &transaction[2].items()[0]]
+        {
+            // The last element is the time.
+            assert_eq!(reply.items()[..7], expected.items()[..7], "{line}");
+        }
+    }
 }
 
 #[test]

@@ -11,6 +11,10 @@ use std::time::Duration;
 
 pub const CREATE: &str = "FT.CREATE books PREFIX 1 book: SCHEMA title TEXT shelf TAG year NUMERIC";
 
+/// Gives the books a vector: the four digits of their year.
+pub const ADD_VECTOR: &str =
+    "FT.ALTER books SCHEMA ADD year AS v VECTOR FLAT 6 TYPE UINT8 DIM 4 DISTANCE_METRIC L2";
+
 pub fn call(client: &mut Client, line: &str) -> Value {
     client.call(&args(line))
 }
@@ -101,6 +105,7 @@ fn a_user_needs_every_key_that_an_index_may_have() {
     let mut admin = server.client();
     call(&mut admin, CREATE).ok();
     call(&mut admin, "FT.ALIASADD shop books").ok();
+    call(&mut admin, ADD_VECTOR).ok();
     add_books(&mut admin, 0..3);
     for (rules, reads, deletes) in [
         ("~book:1*", false, false),
@@ -117,6 +122,7 @@ fn a_user_needs_every_key_that_an_index_may_have() {
         for line in [
             "FT.SEARCH shop *",
             "FT.AGGREGATE books * LOAD *",
+            "FT.HYBRID shop SEARCH * VSIM @v 1900",
             "FT.INFO books",
             "FT.ALIASUPDATE shop books",
             "FT.ALIASLIST books",

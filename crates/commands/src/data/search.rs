@@ -44,6 +44,7 @@ pub(crate) const TABLE: &[Command] = &[
     reading("ft.aliaslist", 2, Run::Here(ask::list_aliases)),
     reading("ft.search", -3, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft.aggregate", -3, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
+    reading("ft.hybrid", -7, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft.info", 2, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft._list", 1, Run::Here(ask::list)),
     of_nodes("ft._part", Flags::READONLY),

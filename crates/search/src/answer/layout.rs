@@ -9,6 +9,8 @@ use resp::{Reply, Segments};
 pub(crate) enum Layout {
     Hits(Hits),
     Rows(Vec<Property>),
+    /// FT.HYBRID, whose reply has the same shape in both protocols.
+    Fused(Vec<Property>),
 }
 
 /// What FT.SEARCH writes behind each key, with the columns that have it.
@@ -22,7 +24,7 @@ pub(crate) struct Hits {
     pub has_content: bool,
 }
 
-/// A column that FT.AGGREGATE writes.
+/// A column that FT.AGGREGATE or FT.HYBRID writes.
 #[derive(Debug)]
 pub(crate) struct Property {
     pub name: Vec<u8>,
@@ -33,12 +35,29 @@ pub(crate) struct Property {
 
 impl Layout {
     /// Returns the reply that has these `count` rows. The reply of a cursor is the first element of an array of two.
-    pub fn frame(&self, mut rows: Reply, count: usize, total: u64, is_batch: bool) -> Segments {
+    pub fn frame(
+        &self,
+        mut rows: Reply,
+        count: usize,
+        total: u64,
+        is_batch: bool,
+        spent_ns: u64,
+    ) -> Segments {
         let (total, mut head) = (total.min(i64::MAX as u64) as i64, Reply::new(rows.protocol()));
         if is_batch {
             head.array(2);
         }
-        if rows.is_resp3() {
+        if let Layout::Fused(_) = self {
+            head.map(4);
+            head.simple("total_results");
+            head.integer(total);
+            head.simple("results");
+            head.array(count);
+            rows.simple("warnings");
+            rows.array(0);
+            rows.simple("execution_time");
+            rows.double_text((spent_ns as f64 / 1e6).to_string().as_bytes());
+        } else if rows.is_resp3() {
             head.map(5);
             head.simple("attributes");
             head.array(0);
@@ -66,20 +85,22 @@ impl Layout {
                 1 + [hits.score, hits.payload, hits.sort_key].iter().flatten().count()
                     + usize::from(hits.has_content)
             }
-            Layout::Rows(_) => 1,
+            Layout::Rows(_) | Layout::Fused(_) => 1,
         }
     }
 
     /// Writes the elements of a row: for RESP3 as a map, and else one after the other.
     pub fn write(&self, row: &Row, reply: &mut Reply) {
-        if reply.is_resp3() {
+        let is_wrapped = reply.is_resp3() && !matches!(self, Layout::Fused(_));
+        if is_wrapped {
             reply.map(self.elements() + 1);
         }
         match self {
             Layout::Hits(hits) => hits.write(row, reply),
             Layout::Rows(properties) => write_content(properties, row, reply),
+            Layout::Fused(properties) => write_pairs(properties, row, reply),
         }
-        if reply.is_resp3() {
+        if is_wrapped {
             reply.simple("values");
             reply.array(0);
         }
@@ -120,12 +141,16 @@ fn label(name: &str, reply: &mut Reply) {
 }
 
 fn write_content(properties: &[Property], row: &Row, reply: &mut Reply) {
+    label("extra_attributes", reply);
+    write_pairs(properties, row, reply);
+}
+
+fn write_pairs(properties: &[Property], row: &Row, reply: &mut Reply) {
     let shown = properties
         .iter()
         .filter(|property| property.shows_null || *row.value(property.column) != Value::Null);
     let fields =
         row.fields.iter().filter(|(name, _)| !properties.iter().any(|property| property.name == *name));
-    label("extra_attributes", reply);
     reply.map(shown.clone().count() + fields.clone().count());
     for property in shown {
         reply.bulk(&property.name);

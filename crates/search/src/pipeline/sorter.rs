@@ -68,6 +68,12 @@ impl Sorter {
         }
     }
 
+    /// Returns the rank of the first row.
+    pub fn first_rank(&mut self) -> Option<&[u8]> {
+        self.end_run();
+        self.runs.peek()?.first()
+    }
+
     /// Takes out the first row.
     pub fn pop(&mut self) -> Option<Packed> {
         if !self.unsorted.is_empty() {

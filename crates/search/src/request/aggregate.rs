@@ -18,7 +18,7 @@ const SORTED_ROWS: usize = 10;
 const CURSOR_ROWS: usize = 1000;
 
 /// A step as it was written.
-enum Step<'a> {
+pub enum Step<'a> {
     Load(Arguments<'a>),
     Apply(&'a [u8], &'a [u8]),
     Filter(&'a [u8]),
@@ -29,11 +29,11 @@ enum Step<'a> {
 }
 
 #[derive(Default)]
-struct Aggregate<'a> {
-    steps: Vec<Step<'a>>,
-    loads_all: bool,
+pub struct Aggregate<'a> {
+    pub steps: Vec<Step<'a>>,
+    pub loads_all: bool,
     /// `LOAD *` puts all fields into the reply. `LOAD 1 *`, which redis-py sends, only lets the steps use them.
-    returns_all: bool,
+    pub returns_all: bool,
     adds_scores: bool,
     cursor: Option<CursorOptions>,
     expression_bytes: usize,
@@ -60,23 +60,17 @@ impl Request {
         for (number, probe) in query.probes.iter().enumerate() {
             probe.name.as_ref().map(|name| columns.add(name, Origin::Distance(number))).transpose()?;
         }
-        let stages = stages_of(aggregate.steps, &mut columns)?;
-        let first_grouping = stages.iter().find_map(|stage| match stage {
-            Stage::Group(grouping) => Some(grouping),
-            _ => None,
-        });
-        let collects_all = |reducer: &Reducer| matches!(reducer, Reducer::Collect { with_fields: true, .. });
-        let all = first_grouping
-            .map_or(aggregate.returns_all, |it| aggregate.loads_all && it.reducers.iter().any(collects_all));
+        let cursor = aggregate.cursor;
+        let (stages, all) = aggregate.into_stages(&mut columns)?;
         let returned = Returned { listed: Vec::new(), all, as_arrays: options.settings.dialect > 2 };
         let Columns { origins, properties, .. } = columns;
         let request = options.request(definition, query, Layout::Rows(properties));
-        Ok(Request { origins, returned, stages, cursor: aggregate.cursor, ..request }.planned())
+        Ok(Request { origins, returned, stages, cursor, ..request }.planned())
     }
 }
 
 impl<'a> Aggregate<'a> {
-    fn read(&mut self, option: &[u8], args: &mut Arguments<'a>, options: &mut Options<'a>) -> Result<()> {
+    pub fn read(&mut self, option: &[u8], args: &mut Arguments<'a>, options: &mut Options<'a>) -> Result<()> {
         let name = keyword(option);
         let count = |text: &[u8]| parse_count(text).filter(|&count| count > 0);
         match (name.as_str(), &mut self.cursor) {
@@ -115,6 +109,19 @@ impl<'a> Aggregate<'a> {
             _ => options.read(&name, option, args)?,
         }
         STAGES.check(self.steps.len())
+    }
+
+    /// Returns the stages, and whether their rows need all fields of the documents.
+    pub fn into_stages(self, columns: &mut Columns<'_>) -> Result<(Vec<Stage>, bool)> {
+        let stages = stages_of(self.steps, columns)?;
+        let first_grouping = stages.iter().find_map(|stage| match stage {
+            Stage::Group(grouping) => Some(grouping),
+            _ => None,
+        });
+        let collects_all = |reducer: &Reducer| matches!(reducer, Reducer::Collect { with_fields: true, .. });
+        let all = first_grouping
+            .map_or(self.returns_all, |it| self.loads_all && it.reducers.iter().any(collects_all));
+        Ok((stages, all))
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Before the first GROUPBY, a field of the schema is loaded when a stage names it.
 
-use super::Origin;
+use super::{HybridScore, Origin};
 use crate::answer::Property;
 use crate::arguments::Arguments;
 use crate::definition::{Definition, Kind};
@@ -39,6 +39,8 @@ pub struct Columns<'a> {
     pub is_grouped: bool,
     /// Whether `LOAD *` was given.
     pub loads_all: bool,
+    /// The scores of FT.HYBRID by their names.
+    pub scores: Vec<(&'a [u8], HybridScore)>,
     parameter_bytes: usize,
 }
 
@@ -53,12 +55,17 @@ impl<'a> Columns<'a> {
             properties,
             is_grouped: false,
             loads_all: false,
+            scores: Vec::new(),
             parameter_bytes: 0,
         }
     }
 
     fn find(&self, name: &[u8]) -> Option<usize> {
         self.properties.iter().find(|property| property.name == name).map(|property| property.column)
+    }
+
+    fn score(&self, name: &[u8]) -> Option<Origin> {
+        self.scores.iter().find(|(known, _)| *known == name).map(|(_, score)| Origin::Hybrid(*score))
     }
 
     /// Returns the column of a property, which is added if it is new.
@@ -82,7 +89,7 @@ impl<'a> Columns<'a> {
     pub fn load(&mut self, property: &[u8], name: &[u8]) -> Result<usize> {
         let origin = match property {
             b"__key" => Some(Origin::Key),
-            _ => origin_of(self.definition, self.query, property),
+            _ => self.score(property).or_else(|| origin_of(self.definition, self.query, property)),
         };
         self.add(name, origin.unwrap_or_else(|| Origin::Stored(property.to_vec())))
     }
@@ -118,7 +125,10 @@ impl<'a> Columns<'a> {
 
 impl Names for Columns<'_> {
     fn column(&mut self, name: &[u8]) -> Result<usize> {
-        let can_load = self.loads_all || name == b"__key" || self.definition.field(name).is_some();
+        let can_load = self.loads_all
+            || name == b"__key"
+            || self.score(name).is_some()
+            || self.definition.field(name).is_some();
         match self.find(name) {
             Some(column) => Ok(column),
             None if can_load && !self.is_grouped => self.load(name, name),

@@ -17,13 +17,18 @@ pub struct Options<'a> {
     pub text: &'a [u8],
     pub settings: Settings<'a>,
     pub scorer: Scorer,
-    timeout_ms: Option<u64>,
+    pub timeout_ms: Option<u64>,
 }
 
 impl<'a> Options<'a> {
     /// Takes the name of the index and the query.
     pub fn begin(definition: &Definition, args: &mut Arguments<'a>) -> Result<Options<'a>> {
         args.value("the index")?;
+        Ok(Options::new(definition, args.value("the query")?))
+    }
+
+    /// Returns the defaults for the query with this text.
+    pub fn new(definition: &Definition, text: &'a [u8]) -> Options<'a> {
         let settings = Settings {
             dialect: 1,
             parameters: BTreeMap::new(),
@@ -33,7 +38,7 @@ impl<'a> Options<'a> {
             fields: Fields::MAX,
             proximity: Proximity::default(),
         };
-        Ok(Options { text: args.value("the query")?, settings, scorer: Scorer::Bm25, timeout_ms: None })
+        Options { text, settings, scorer: Scorer::Bm25, timeout_ms: None }
     }
 
     /// Reads an option that both commands have, and fails for any other. `name` is `option` in upper case.

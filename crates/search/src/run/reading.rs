@@ -68,7 +68,7 @@ impl<'a> Matcher<'a> {
 
     fn value(&self, origin: &Origin, subject: &Subject<'a>) -> Option<Value> {
         Some(match origin {
-            Origin::Computed => Value::Null,
+            Origin::Computed | Origin::Hybrid(_) => Value::Null,
             Origin::Key => Value::Text(subject.record.key().to_vec()),
             Origin::Score => Value::Number(self.score(subject)),
             Origin::Distance(probe) => Value::Number(self.distance(*probe, subject)?),

@@ -7,7 +7,8 @@ use datatypes::extension::Extension;
 use datatypes::hash::{Hash, Limits, SetExpiry};
 use resp::{Protocol, Reply};
 use search::{
-    Answer, Content, Corpus, Definition, Documents, Error, Index, Need, Part, Request, Round, Run, Statistics,
+    Answer, Content, Corpus, Definition, Documents, Error, Hybrid, Index, Need, Part, Request, Round, Run,
+    Statistics,
 };
 use slot::{slot_of, Slot};
 use std::collections::BTreeMap;
@@ -153,7 +154,10 @@ impl Node {
         budget: usize,
         between: &mut dyn FnMut(&mut Node),
     ) -> Result<Answer, Error> {
-        let mut answer = Answer::new(self.request(command)?, protocol, search::PAGE_ROWS);
+        let mut answer = match command[0].eq_ignore_ascii_case(b"FT.HYBRID") {
+            true => Answer::hybrid(Hybrid::parse(&self.definition, slices(&command[1..]))?, protocol),
+            false => Answer::new(self.request(command)?, protocol, search::PAGE_ROWS),
+        };
         self.do_round(&mut answer, budget, between)?;
         self.complete(&mut answer, budget, between).map(|()| answer)
     }
@@ -238,7 +242,7 @@ impl Node {
 /// Returns the next reply of an answer. A cursor has the number 1 as long as it goes on.
 pub fn bytes_of(answer: &mut Answer) -> Vec<u8> {
     let mut reply = Reply::default();
-    let goes_on = answer.write(&mut reply);
+    let goes_on = answer.write(0, &mut reply);
     if answer.request().cursor().is_some() {
         reply.integer(goes_on.into());
     }

@@ -1,4 +1,4 @@
-//! FT.SEARCH, FT.AGGREGATE with its cursors, FT.INFO and FT._LIST.
+//! FT.SEARCH, FT.AGGREGATE with its cursors, FT.HYBRID, FT.INFO and FT._LIST.
 //!
 //! `node` takes the [`Query`] of a command to the cores, and brings what they have told to [`finish`]. In a transaction or a script
 //! one core has all keys and indexes, and does the same at once.
@@ -12,7 +12,7 @@ use crate::state::search::{has_all_slots, Cursor, Defined, Query, Reading, Step,
 use crate::state::Session;
 use config::Config;
 use resp::{parse_integer, Args, Reply};
-use search::{Answer, Figures, Request};
+use search::{Answer, Figures, Hybrid, Request};
 use std::sync::Arc;
 
 /// For how long a cursor waits for its next read at most.
@@ -54,14 +54,18 @@ pub(super) fn plan(
     now_ms: u64,
 ) -> Outcome<Query> {
     let (is, definition) = (|name: &[u8]| args.get(0).eq_ignore_ascii_case(name), &index.definition);
-    let request = match () {
-        () if is(b"ft.search") => Some(Request::search(definition, args.from(1).iter())?),
-        () if is(b"ft.aggregate") => Some(Request::aggregate(definition, args.from(1).iter())?),
-        () => None,
+    let answer_to =
+        |request| Answer::new(Arc::new(request), session.protocol, node.scale.of(search::PAGE_ROWS));
+    let answer = match () {
+        () if is(b"ft.search") => answer_to(Request::search(definition, args.from(1).iter())?),
+        () if is(b"ft.aggregate") => answer_to(Request::aggregate(definition, args.from(1).iter())?),
+        () if is(b"ft.hybrid") => {
+            Answer::hybrid(Hybrid::parse(definition, args.from(1).iter())?, session.protocol)
+        }
+        () => return Ok(Query::new(index, Task::Figures, deadline(None, config, now_ms))),
     };
-    let until_ms = deadline(request.as_ref(), config, now_ms);
-    let Some(request) = request.map(Arc::new) else { return Ok(Query::new(index, Task::Figures, until_ms)) };
-    let answer = Answer::new(Arc::clone(&request), session.protocol, node.scale.of(search::PAGE_ROWS));
+    let request = Arc::clone(answer.request());
+    let until_ms = deadline(Some(&request), config, now_ms);
     let reading = Box::new(Reading::new(answer, args));
     let task = if request.needs_statistics() { Task::Statistics(request) } else { reading.task() };
     let mut query = Query::new(index, task, until_ms);
@@ -138,11 +142,11 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
         return Ok(());
     };
     let Some(options) = reading.answer.request().cursor() else {
-        reading.answer.write(reply);
+        reading.answer.write(cx.session.spent_ns, reply);
         return Ok(());
     };
     let (before, node) = (reply.mark(), &cx.facts.node);
-    if !reading.answer.write(reply) {
+    if !reading.answer.write(cx.session.spent_ns, reply) {
         reply.integer(0);
         return Ok(());
     }

@@ -54,6 +54,14 @@ pub(super) const DOCS: &[Doc] = &[
         "Removes an index, and with DD its keys.",
     )
     .args(&[INDEX, token("dd", "DD").optional()]),
+    doc("ft.hybrid", "8.4.0", BY_MATCHES, "Fuses the results of a text search and a vector search.").args(&[
+        INDEX,
+        string("query").token("SEARCH"),
+        string("search-option").optional().multiple(),
+        string("field").token("VSIM"),
+        string("vector"),
+        OPTIONS,
+    ]),
     doc("ft.info", "1.0.0", "O(1)", "Returns the definition of an index, and its figures.").args(&[INDEX]),
     doc("ft.search", "1.0.0", BY_MATCHES, "Returns the documents that match a query.").args(QUERY),
 ];

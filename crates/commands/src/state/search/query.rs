@@ -3,6 +3,7 @@
 //! ```text
 //!     FT.INFO             Figures
 //!     FT.SEARCH           [Statistics, where scores count] --> Run --> steps of the answer --> [Run --> steps ...]
+//!     FT.HYBRID           the same for its text, then for its vector --> steps that fuse the rows
 //!     FT.CURSOR READ      steps of the answer --> [Run --> steps ...]
 //!     FT._PART            the round that is asked for --> steps that encode the parts
 //!     FT.DROPINDEX DD     Delete
@@ -92,7 +93,7 @@ pub enum Told {
     Failed(CommandError),
 }
 
-/// The answer to a client's FT.SEARCH or FT.AGGREGATE, with what its further rounds need. A cursor keeps this between its reads.
+/// The answer to a client's FT.SEARCH, FT.AGGREGATE or FT.HYBRID, with what its further rounds need. A cursor keeps this between its reads.
 #[derive(Debug)]
 pub(crate) struct Reading {
     pub answer: Answer,
@@ -113,6 +114,11 @@ impl Reading {
         // The parsed request has the words of the command once more.
         let command: usize = self.command.iter().map(|word| 2 * (size_of_val(word) + word.len())).sum();
         size_of::<Reading>() + size_of::<Request>() + command + self.answer.memory()
+    }
+
+    /// Returns the command that other nodes get for a cursor, or for a search of FT.HYBRID.
+    fn command(&self) -> Option<&[Vec<u8>]> {
+        self.answer.command().or_else(|| self.answer.request().cursor().map(|_| &self.command[..]))
     }
 
     /// Returns the task for the round that the answer needs.
@@ -240,9 +246,9 @@ impl Query {
         let here =
             scopes.remove(myself).map(|scope| Ask { scope: Some(Arc::new(scope)), ..self.ask.clone() });
         // An alias may stand for another index there.
-        let mut command: Vec<&[u8]> = match (&self.reading, self.cursor) {
-            (Some(reading), Some(_)) => reading.command.iter().map(Vec::as_slice).collect(),
-            _ => args.iter().collect(),
+        let mut command: Vec<&[u8]> = match self.reading.as_deref().and_then(Reading::command) {
+            Some(command) => command.iter().map(Vec::as_slice).collect(),
+            None => args.iter().collect(),
         };
         command[1] = self.index.definition.name();
         self.old_nodes.iter().for_each(|node| owners.note_old(*node, now_ms));

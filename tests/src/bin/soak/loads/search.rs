@@ -81,6 +81,7 @@ pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
         let mut survey = Survey { soak, router: &mut router, stamp, start: Instant::now() };
         if stamp % SURVEY_EVERY == 1 {
             survey.read_all(&mut random)?;
+            survey.fuse_all(&mut random)?;
         }
         if stamp % ALTER_EVERY == 2 && stamp / ALTER_EVERY < NEW_FIELDS {
             survey.add_field()?;
@@ -142,6 +143,19 @@ impl Survey<'_, '_> {
         match rows == ITEMS && different == ITEMS {
             true => Ok(()),
             false => Err(format!("a cursor has read {rows} rows with {different} of {ITEMS} items")),
+        }
+    }
+
+    /// Checks that FT.HYBRID has each item once, and that both of its searches have found it.
+    fn fuse_all(&mut self, random: &mut Random) -> Outcome {
+        let query = args(&format!(
+            "FT.HYBRID items SEARCH stock YIELD_SCORE_AS text VSIM @vector $v RANGE 2 RADIUS 100000000 \
+             YIELD_SCORE_AS near COMBINE RRF 2 WINDOW {ITEMS} FILTER exists(@text)&&exists(@near) PARAMS 2 v"
+        ));
+        let is_wrong = |reply: &Value| reply.items()[1].integer() != ITEMS as i64;
+        match self.ask([query, vec![vector(random)]].concat())?.filter(is_wrong) {
+            Some(reply) => Err(format!("FT.HYBRID is answered with {}", words(&reply))),
+            None => Ok(()),
         }
     }
 
