@@ -10,8 +10,8 @@
 //!               for each sub-filter: capacity, error rate, hashes, bits an item, bits, 0, bitmap, items
 //! ```
 //!
-//! A filter that does not scale has the same fields under a name of our own, with 0 as options and as expansion. Its only
-//! sub-filter has nearly the whole error rate.
+//! A filter that does not scale has other options, and its only sub-filter has nearly the whole error rate. Version 0.7 stored such
+//! a filter under a name of its own, with 0 as options and as expansion.
 
 use crate::{array, math, murmur, raise, require, Refused, Room, MAX_ARRAY, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
@@ -20,13 +20,16 @@ use datatypes::gather::IsSparse;
 
 /// The type.
 pub static KIND: Kind =
-    Kind { name: SCALING.name, read_by: "bf.info", formats: &[SCALING, FIXED], load, compact: None };
+    Kind { name: FORMAT.name, read_by: "bf.info", formats: &[FORMAT, FIXED_OF_0_7], load, compact: None };
 
-const SCALING: Format = Format { name: "MBbloom--", version: 4 };
-const FIXED: Format = Format { name: "RSlot-BF-", version: 1 };
+const FORMAT: Format = Format { name: "MBbloom--", version: 4 };
+const FIXED_OF_0_7: Format = Format { name: "RSlot-BF-", version: 1 };
 
 /// The options that Redis stores with a filter that scales.
 const SCALING_OPTIONS: u64 = 5;
+/// The options of a filter that does not scale, and the expansion that Redis stores with it by default and never uses.
+const FIXED_OPTIONS: u64 = 13;
+const UNUSED_EXPANSION: u64 = 2;
 
 /// The lowest error rate that can be asked for.
 pub const MIN_ERROR_RATE: f64 = 1e-60;
@@ -286,12 +289,15 @@ impl Undo for Before {
 
 fn load(format: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
     let (items, count) = (fields.integer()?, fields.integer()?);
-    let (options, expansion) = (fields.integer()?, fields.integer()?);
+    let (options, mut expansion) = (fields.integer()?, fields.integer()?);
     require(items <= MAX_TOTAL && count > 0, "a Bloom filter has a wrong count")?;
-    if format == FIXED {
+    if format == FIXED_OF_0_7 {
         require((count, options, expansion) == (1, 0, 0), "a Bloom filter that does not scale has grown")?;
+    } else if options == FIXED_OPTIONS {
+        require(count == 1, "a Bloom filter that does not scale has grown")?;
+        expansion = 0;
     } else if options != SCALING_OPTIONS || expansion == 0 {
-        return Err(Invalid::Unconfirmed("a Bloom filter that is NONSCALING or has other unknown options"));
+        return Err(Invalid::Unconfirmed("a Bloom filter that has unknown options"));
     } else if count > MAX_FILTERS as u64 || expansion > MAX_EXPANSION.into() {
         return Err(Invalid::Unconfirmed(
             "a Bloom filter that has more than 256 sub-filters or an expansion above 32768",
@@ -309,10 +315,6 @@ impl Value for Bloom {
         &KIND
     }
 
-    fn format(&self) -> Format {
-        self.expansion().map_or(FIXED, |_| SCALING)
-    }
-
     fn memory(&self) -> usize {
         allocated(size_of::<Bloom>()) + of_vector(&self.filters) + self.taken
     }
@@ -322,8 +324,10 @@ impl Value for Bloom {
     }
 
     fn field(&self, index: usize) -> Option<Field<'_>> {
-        let options = self.expansion().map_or(0, |_| SCALING_OPTIONS);
-        let head = [self.items, self.filters.len() as u64, options, self.expansion.into()];
+        let (options, expansion) = self
+            .expansion()
+            .map_or((FIXED_OPTIONS, UNUSED_EXPANSION), |factor| (SCALING_OPTIONS, factor.into()));
+        let head = [self.items, self.filters.len() as u64, options, expansion];
         let Some(index) = index.checked_sub(head.len()) else { return Some(Field::Integer(head[index])) };
         let filter = self.filters.get(index / 8)?;
         Some(match index % 8 {

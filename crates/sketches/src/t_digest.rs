@@ -10,6 +10,8 @@
 //! 1. The row is always sorted. So a read has nothing to merge, and the stored fields are all that later writes depend on.
 //! 2. The two zeros are Redis's unmerged centroids and their weight. Redis merges before it stores, and we keep none apart.
 //! 3. The weights are whole numbers whose sum a floating-point number holds exactly.
+//! 4. RedisBloom 2.8 neither merges nor stores a single observation. When it loads such a digest, it gets a centroid without
+//!    weight, and its total stays one above the sum of the weights. Loading drops that centroid and puts the observation back.
 //!
 //! Not here: the estimates (`t_digest/estimate.rs`).
 
@@ -191,6 +193,19 @@ impl TDigest {
         }
     }
 
+    /// Adds the observation that Redis has lost (rule 4): an end of the range that no centroid has, or else one in the middle.
+    fn put_back_observation(&mut self) {
+        let single = |mean| Centroid { mean, weight: 1.0 };
+        match &mut self.centroids[..] {
+            // TDIGEST.MERGE widens the range to the centroid without weight, which lies at 0.
+            [] => self.centroids.push(single(if self.min == 0.0 { self.max } else { self.min })),
+            [first, ..] if first.mean > self.min => self.centroids.insert(0, single(self.min)),
+            [.., last] if last.mean < self.max => self.centroids.push(single(self.max)),
+            all => all[all.len() / 2].weight += 1.0,
+        }
+        self.observations += 1;
+    }
+
     fn widen(&mut self, (min, max): (f64, f64)) {
         // `f64::min` may return either of 0 and -0.
         self.min = if min < self.min { min } else { self.min };
@@ -232,13 +247,15 @@ fn load(_: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
     if compression > MAX_COMPRESSION.into() {
         return Err(Invalid::Unconfirmed("a t-digest that has a compression above 10000"));
     }
-    if unmerged != 0 || unmerged_weight != 0.0 {
+    let is_single = count == 0 && unmerged > 0 && (unmerged_weight == 0.0 || unmerged_weight == 1.0);
+    if !is_single && (unmerged != 0 || unmerged_weight != 0.0) {
         return Err(Invalid::Unconfirmed("a t-digest that has unmerged nodes"));
     }
     let mut digest = TDigest { compressions, ..TDigest::empty(compression as u32) };
     require(capacity == digest.capacity() && count <= capacity, "a t-digest has a wrong capacity")?;
     let means = (0..count).map(|_| fields.double()).collect::<Result<Vec<_>, _>>()?;
-    if count > 0 {
+    let total = weight + unmerged_weight;
+    if total > 0.0 {
         require(
             min.is_finite() && max.is_finite() && min <= max,
             "a t-digest has a wrong minimum or maximum",
@@ -248,6 +265,9 @@ fn load(_: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
     digest.centroids.reserve_exact(means.len());
     for mean in means {
         let weight = fields.double()?;
+        if weight == 0.0 {
+            continue;
+        }
         let is_valid = mean.is_finite() && is_count(weight) && digest.may_take(weight as u64).is_ok();
         require(is_valid, "a centroid has a wrong mean or weight")?;
         digest.centroids.push(Centroid { mean, weight });
@@ -256,7 +276,10 @@ fn load(_: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
         digest.widen((mean, mean));
     }
     digest.sort();
-    require(digest.observations as f64 == weight, "the weights of a t-digest do not have their sum")?;
+    if is_count(total) && total as u64 == digest.observations + 1 {
+        digest.put_back_observation();
+    }
+    require(digest.observations as f64 == total, "the weights of a t-digest do not have their sum")?;
     Ok(Loaded::Value(Extension::of(digest)))
 }
 

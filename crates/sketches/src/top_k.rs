@@ -231,7 +231,11 @@ fn load(_: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
         heap.push(Entry { fingerprint, count, stored_name: name.into() });
     }
     let names = heap.iter().map(|entry| allocated(entry.stored_name.len())).sum();
-    require(names > 0 || buckets.iter().all(|&byte| byte == 0), "items were counted, but the list is empty")?;
+    // In Redis, an increment of 0 leaves a fingerprint without a count.
+    require(
+        names > 0 || buckets.as_chunks().0.iter().all(|&bucket| split(bucket).1 == 0),
+        "items were counted, but the list is empty",
+    )?;
     Ok(Loaded::Value(Extension::of(TopK { shape, buckets, heap, names, dice })))
 }
 

@@ -5,7 +5,7 @@ use crate::digests::digest;
 use crate::filters::{bloom, cuckoo};
 use crate::support::{any, fields, item, load};
 use datatypes::extension::{Format, Invalid, ReadField, Value};
-use sketches::{chunks, Bloom, CountMin, Cuckoo, TopK};
+use sketches::{chunks, Bloom, CountMin, Cuckoo, TDigest, TopK};
 
 fn hex(text: &str) -> Vec<u8> {
     (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).unwrap()).collect()
@@ -78,15 +78,9 @@ fn a_top_k_sketch_is_stored_as_by_redis_but_for_its_pointers() {
 fn layouts_that_no_sample_confirms_are_refused_by_name() {
     for (kind, name, version, stored, named) in [
         (&sketches::cuckoo::KIND, "MBbloomCF", 4, "1 4 1 0 2 20 1 4 x0000c40000000000", "Cuckoo"),
-        (
-            &sketches::bloom::KIND,
-            "MBbloom--",
-            4,
-            "0 1 13 2 1 0.01 7 9.5 64 0 x0000000000000000 0",
-            "NONSCALING",
-        ),
+        (&sketches::bloom::KIND, "MBbloom--", 4, "0 1 1 2 1 0.01 7 9.5 64 0 x0000000000000000 0", "options"),
         (&sketches::bloom::KIND, "MBbloom--", 4, "0 1 5 2 1 0.01 7 9.5 64 6 x0000000000000000 0", "bitmap"),
-        (&sketches::t_digest::KIND, "TDIS-TYPE", 0, "10. 1. 1. 70 0 1 0 0. 1. 1. 1.", "unmerged"),
+        (&sketches::t_digest::KIND, "TDIS-TYPE", 0, "10. 1. 3. 70 0 3 0 0. 3.", "unmerged"),
     ] {
         let refusal = load(kind, Format { name, version }, parse(stored)).err();
         assert!(matches!(refusal, Some(Invalid::Unconfirmed(text)) if text.contains(named)), "{refusal:?}");
@@ -94,15 +88,48 @@ fn layouts_that_no_sample_confirms_are_refused_by_name() {
 }
 
 #[test]
-fn a_bloom_filter_that_does_not_scale_has_our_format() {
+fn a_t_digest_gets_the_observation_back_that_redis_stack_does_not_store() {
+    for (stored, values) in [
+        ("100. -3. -3. 610 0 1 0 0. 1.", &[-3.0][..]),
+        // Redis has restarted behind the first value.
+        ("100. 3. 5. 610 2 0 1 2. 0.  0. 5.  0. 1.", &[3.0, 5.0]),
+        ("100. 3. 5. 610 2 0 1 2. 0.  0. 3.  0. 1.", &[3.0, 5.0]),
+    ] {
+        let expected = digest(100, values);
+        let loaded = load(expected.kind(), expected.format(), parse(stored)).unwrap();
+        let loaded = loaded.downcast::<TDigest>().unwrap();
+        assert_eq!((loaded.range(), &fields(loaded)[7..]), (expected.range(), &fields(&expected)[7..]));
+    }
+}
+
+#[test]
+fn a_top_k_sketch_of_redis_loads_after_an_increment_of_0() {
+    let stored = "1 1 1 0.9 x17f53cf200000000 x17f53cf201000000908265be507f00000000000000000000 x6100";
+    let kind = &sketches::top_k::KIND;
+    assert!(load(kind, kind.formats[0], parse(stored))
+        .unwrap()
+        .downcast::<TopK>()
+        .unwrap()
+        .list()
+        .is_empty());
+}
+
+#[test]
+fn a_bloom_filter_that_does_not_scale_has_the_format_of_redis() {
     let mut filter = bloom(0.01, 10, 0);
     (1..=5).for_each(|number| _ = filter.add(&item(number), &mut any));
-    check(
-        &filter,
-        "RSlot-BF-",
-        1,
-        "5 1 0 0 10 0.009000000000000001 7 9.804352486480402 128 0 x051865000160004684065080d1442813 5",
-    );
+    let bits = "128 0 x051865000160004684065080d1442813 5";
+    let ours = format!("10 0.009000000000000001 7 9.804352486480402 {bits}");
+    check(&filter, "MBbloom--", 4, &format!("5 1 13 2 {ours}"));
+    let of_redis = format!("5 1 13 5 10 0.01 7 9.585058377367446 {bits}");
+    for (name, version, stored) in [("MBbloom--", 4, of_redis), ("RSlot-BF-", 1, format!("5 1 0 0 {ours}"))] {
+        let loaded = load(filter.kind(), Format { name, version }, parse(&stored)).unwrap();
+        let loaded = loaded.downcast::<Bloom>().unwrap();
+        assert!(
+            loaded.expansion().is_none() && (1..=5).all(|number| loaded.contains(&item(number))),
+            "{name}"
+        );
+    }
     assert_eq!(
         chunks::next(&filter, 1),
         Some((17, [&b"RSlot-BF\x01\x11\0\0\0\0\0\0\0"[..], &filter.filters()[0].bitmap].concat()))
