@@ -1,5 +1,6 @@
 //! What newer servers store and this one does not have. Such a value is refused by its name.
 
+use crate::module::Assembly;
 use crate::read::Reader;
 use crate::value::kind;
 use crate::{Corrupt, ModuleId};
@@ -30,9 +31,9 @@ impl Lack {
     /// Returns what is missing for a value of this kind, whatever the value is. The `input` stands where the value begins.
     pub(crate) fn of_value(kind: u8, input: &mut Reader<'_>) -> Result<Option<Lack>, Corrupt> {
         Ok(Some(match kind {
-            kind::MODULE => match ModuleId(input.length()?) {
-                id if id.find().is_some() => return Ok(None),
-                id => Lack::Module(id),
+            kind::MODULE => match Assembly::new(ModuleId(input.length()?)) {
+                Err(Corrupt::Lacking(lack)) => lack,
+                _ => return Ok(None),
             },
             kind::ARRAY => Lack::Array,
             kind::PATH_HASH => Lack::PathHash,

@@ -5,6 +5,7 @@
 
 use super::entry_writer::Usage;
 use super::item::{self, Item, Property};
+use super::Unreadable;
 use crate::read::{Reader, StringForm};
 use crate::value::{kind, Value};
 use crate::{Corrupt, Decoder, Family, Limits};
@@ -140,6 +141,16 @@ impl EntryReader {
         };
         let Head { database, key, expiry, usage, .. } = &self.head;
         Ok(Some(EntryRef { database: *database, key, expiry: *expiry, usage: *usage, value }))
+    }
+
+    /// Returns the last error with its key, if it was found in a value.
+    pub fn explain(&self, reason: Corrupt) -> Option<Unreadable> {
+        let what = match reason {
+            Corrupt::Lacking(lack) => lack.to_string(),
+            _ => format!("is damaged: {reason}"),
+        };
+        let key = String::from_utf8_lossy(&self.head.key).into_owned();
+        self.decoder.is_some().then_some(Unreadable::Key { database: self.head.database, key, what })
     }
 
     /// Reads until an entry is complete, whose key is then in `head`.

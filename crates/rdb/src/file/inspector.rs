@@ -14,7 +14,7 @@ pub enum Unreadable {
     /// A newer server has written the file.
     #[error("its RDB version is {0}, and this server reads up to {NEWEST_VERSION}, and {NEWEST_VALKEY_VERSION} of Valkey")]
     Version(u16),
-    /// This server has nothing like the value of a key.
+    /// This server cannot read the value of a key.
     #[error("the key '{key}' in database {database} {what}")]
     Key {
         /// The database of the key.

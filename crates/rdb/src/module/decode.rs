@@ -22,11 +22,12 @@ impl Assembly {
     /// About how many bytes of work a call of [`Assembly::build`] is.
     pub const STEP: usize = 32 << 10;
 
-    /// Returns the state before the first field. Fails if this server does not have the type in this version.
+    /// Returns the state before the first field. Fails if this server can read no value of this format.
     pub fn new(id: ModuleId) -> Result<Assembly, Corrupt> {
         let (kind, format) = id.find().ok_or(Corrupt::Lacking(Lack::Module(id)))?;
         let unfinished = match (kind.load)(format, &mut Fields::from(Vec::new())) {
             Ok(Loaded::Unfinished(unfinished)) => Some(unfinished),
+            Err(Invalid::Unconfirmed(what)) => return Err(Corrupt::Lacking(Lack::Unconfirmed(what))),
             _ => None,
         };
         Ok(Assembly { kind, format, fields: Vec::new(), unfinished })

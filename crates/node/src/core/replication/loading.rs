@@ -72,7 +72,7 @@ pub enum LoadState {
 }
 
 /// The result of loading a part.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loaded {
     /// The load that the part belongs to.
     pub load: u64,
@@ -87,11 +87,14 @@ pub struct Loaded {
 }
 
 /// Why a payload could not be loaded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LoadError {
     /// The bytes are damaged.
     #[error("{0}")]
     Corrupt(#[from] Corrupt),
+    /// The value of a key in an RDB file cannot be read.
+    #[error("{0}")]
+    Value(Box<rdb::file::Unreadable>),
     /// The bytes of a native file are damaged.
     #[error("{0}")]
     Native(#[from] native_snapshot::Corrupt),
@@ -179,7 +182,7 @@ impl Core {
                 {
                     loading.result = Err(LoadError::Corrupt(Corrupt::Truncated));
                 }
-                self.tell(ToReplication::Loaded(Loaded { result: loading.result, ..part }));
+                self.tell(ToReplication::Loaded(Loaded { result: loading.result.clone(), ..part }));
                 if part.state == LoadState::Complete {
                     return false;
                 }
@@ -212,12 +215,19 @@ impl Core {
             store.keys.ignore_repetitions(commands::debug::are_same);
         }
         match &mut loading.reader {
-            Reader::Rdb(reader) => {
-                while let Some(entry) = reader.next_borrowed(&limits, budget)? {
-                    let rdb::file::EntryRef { database, key, expiry, usage, value } = entry;
-                    store.put(database, keyspace::locate_in(hash_seed, key), key, value, expiry, usage)?;
+            Reader::Rdb(reader) => loop {
+                match reader.next_borrowed(&limits, budget) {
+                    Ok(Some(rdb::file::EntryRef { database, key, expiry, usage, value })) => {
+                        store.put(database, keyspace::locate_in(hash_seed, key), key, value, expiry, usage)?
+                    }
+                    Ok(None) => break,
+                    Err(reason) => {
+                        return Err(reader
+                            .explain(reason)
+                            .map_or(reason.into(), |why| LoadError::Value(why.into())))
+                    }
                 }
-            }
+            },
             Reader::Native(reader) => {
                 while let Some(entry) = reader.next_borrowed(&limits, budget)? {
                     let native_snapshot::EntryRef { database, slot, key, expiry, usage, value } = entry;
