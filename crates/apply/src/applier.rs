@@ -22,19 +22,22 @@
 //!
 //! Not here: the link, its offsets in the primary's count, and acknowledgements (the shell's hub).
 
+mod deletions;
 mod schedule;
 mod window;
 
+use self::deletions::Deletions;
 use self::schedule::Schedule;
 use self::window::{Lane, Source, Window};
 use acl::{Name, Renames};
 use commands::facts::ActiveCores;
 pub use commands::problems::{Problem, Problems};
 use commands::table::{Flags, ScriptCall, Trait};
-use commands::{Command, Run, Table};
+use commands::{Command, Product, Run, Table};
 use node::{Errand, Ran};
 use resp::{Args, Limits, OwnedBatch, Partial, ProtocolError, State};
 use slot::{Homes, SlotSet};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// Commands parsed at once.
@@ -112,8 +115,9 @@ pub struct Applier {
     has_readers: bool,
     /// The slots of an import.
     imported: Option<Arc<SlotSet>>,
-    /// Whether the stream comes from Valkey. That of an import does, unless its source says otherwise.
-    is_of_valkey: bool,
+    /// The server that has written the stream. That of an import is Valkey, unless it says otherwise.
+    product: Product,
+    deletions: Deletions,
     limits: Limits,
     /// Received and not wholly in windows; the chunk begins at `front`.
     buffer: Vec<u8>,
@@ -162,7 +166,8 @@ impl Applier {
             renames: Arc::default(),
             has_readers: true,
             imported: None,
-            is_of_valkey: false,
+            product: Product::Ringslot,
+            deletions: Deletions::default(),
             limits: Limits { max_bulk: usize::MAX / 2, max_query: usize::MAX, ..Limits::default() },
             buffer: Vec::new(),
             front: 0,
@@ -200,7 +205,7 @@ impl Applier {
     /// argument, so the limit of clients does not hold. Its errands have tickets above `first_ticket`.
     pub fn of_import(rules: Rules, slots: Arc<SlotSet>, first_ticket: u64) -> Applier {
         let limits = Limits { max_bulk: UNIT, max_query: UNIT, ..Limits::default() };
-        let stored = Applier::of_stored(rules).with_valkey(true);
+        let stored = Applier::of_stored(rules).with_product(Product::Valkey);
         Applier { imported: Some(slots), limits, next_ticket: first_ticket, ..stored }
     }
 
@@ -269,7 +274,9 @@ impl Applier {
         self.problems.failed += ran.errors.count;
         if let Some(error) = &ran.errors.first {
             let (index, name) = ran.errors.command.unwrap_or_default();
-            self.note_problem(Problem::failed(offsets[index], name, &error.to_string()), ran.errors.stops);
+            let problem =
+                Problem::failed(offsets[index], name, ran.errors.key.as_deref(), &error.to_string());
+            self.note_problem(problem, ran.errors.stops);
             if ran.errors.stops {
                 self.close_window();
                 self.schedule.abandon();
@@ -294,9 +301,15 @@ impl Applier {
         Applier { renames: Arc::clone(renames), ..self }
     }
 
-    /// Sets whether the stream comes from Valkey. A write that has another effect here then fails.
-    pub fn with_valkey(self, is_of_valkey: bool) -> Applier {
-        Applier { is_of_valkey, ..self }
+    /// Sets which server has written the stream. A write that has another effect here then fails.
+    pub fn with_product(self, product: Product) -> Applier {
+        Applier { product, ..self }
+    }
+
+    /// Prepares the received bytes from the offset `first` on for the AOF and further replicas (`deletions.rs`). A replica calls
+    /// this before it passes any of them on.
+    pub fn mark_deletions(&mut self, received: &mut VecDeque<u8>, first: u64) {
+        self.deletions.mark(received, first);
     }
 
     /// Has the commands go to the cores that hold their slices at the time. Otherwise all cores count as active.
@@ -527,7 +540,9 @@ impl Applier {
         }
         if migration::Step::is_one(args) {
             let step = migration::Step::parse(args).ok();
-            self.is_of_valkey &= self.imported.is_none() || step != Some(migration::Step::of_ringslot());
+            if self.imported.is_some() && step == Some(migration::Step::of_ringslot()) {
+                self.product = Product::Ringslot;
+            }
             self.schedule.push_step(Step::Import(step));
             return Place::Nowhere;
         }
@@ -536,6 +551,9 @@ impl Applier {
             self.note_problem(Problem::unknown(self.offset, args), !self.rules.skips);
             return Place::Nowhere;
         };
+        if self.product.keeps_emptied_documents() && self.has_readers {
+            self.deletions.note(row.name, self.offset);
+        }
         let place = match &self.imported {
             Some(slots) => self.place_in_import(slots, row, args),
             None if row.name == "echo" && commands::hand_over::is_note(args.get(1)) => Some(Place::After),
@@ -603,16 +621,14 @@ impl Applier {
     /// Ends the window, and plans its errands.
     fn close_window(&mut self) {
         let Applier { window, schedule, next_ticket, rules, .. } = self;
-        let (alone, is_import, is_of_valkey) =
-            (window.is_alone(), self.imported.is_some(), self.is_of_valkey);
+        let (alone, is_import, product) = (window.is_alone(), self.imported.is_some(), self.product);
         let mut plan = |schedule: &mut Schedule, core, lane| {
             let Lane { commands, offsets, first_db: db, has_transactions, .. } = lane;
             *next_ticket += 1;
             let (ticket, stops_at_error) = (*next_ticket, !rules.skips);
             // Nothing comes between the commands of an errand that has all keys, or of one on a node with one core.
             let atomic = has_transactions && !alone && rules.cores > 1;
-            let errand =
-                Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import, is_of_valkey };
+            let errand = Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import, product };
             schedule.push_errand(core, errand, offsets);
         };
         if let Some(messages) = window.close(|core, lane| plan(schedule, core, lane)) {

@@ -51,6 +51,15 @@ impl Facts {
         }
     }
 
+    /// Returns whether the file names a version of Redis before 8, as the RDB files of Ringslot do, too.
+    pub fn is_before_redis_8(&self) -> bool {
+        self.version
+            .split('.')
+            .next()
+            .and_then(|major| major.parse::<u32>().ok())
+            .is_some_and(|major| major < 8)
+    }
+
     /// Adds a fact of an RDB file. An unknown one, or one that makes no sense, is passed over, as in Redis.
     pub(crate) fn note(&mut self, name: &[u8], value: &[u8]) {
         if let Some(import) = SlotImport::of_fact(name, value) {

@@ -108,7 +108,7 @@ fn any_split_any_cores_and_any_hint_give_the_same_keys() {
         assert_eq!(applier.processed(), stream.len() as u64, "seed {seed}, {cores} cores");
         let rename_without_key = "fails with 'ERR no such key'";
         let first = applier.problems().first.as_ref().map(|problem| &problem.reason);
-        assert!(first.is_none_or(|error| error == rename_without_key), "seed {seed}: {first:?}");
+        assert!(first.is_none_or(|error| error.starts_with(rename_without_key)), "seed {seed}: {first:?}");
         assert_eq!(node.contents(), expected.contents(), "seed {seed}, {cores} cores");
     }
 }
@@ -382,8 +382,8 @@ const IMPOSSIBLE: [(&[&str], &str, &str); 7] = [
     (&["NOSUCH\r\nname", "a"], "NOSUCH??NAME", "is unknown to this version"),
     (&["xgroup", "nosuch", "a"], "XGROUP NOSUCH", "is unknown to this version"),
     (&["SET", "a"], "SET", "has a number of arguments that this version does not take"),
-    (&["set", "a", "new", "NOSUCH", "old"], "SET", "fails with 'ERR syntax error'"),
-    (&["RENAME", "{a}1", "{a}2"], "RENAME", "fails with 'ERR no such key'"),
+    (&["set", "a", "new", "NOSUCH", "old"], "SET", "fails with 'ERR syntax error' for the key 'a'"),
+    (&["RENAME", "{a}1", "{a}2"], "RENAME", "fails with 'ERR no such key' for the key '{a}1'"),
     (&["FLUSHALL", "LATER"], "FLUSHALL", "fails with 'ERR syntax error'"),
     (&["FUNCTION", "LOAD", "none"], "FUNCTION LOAD", "fails with 'ERR Missing library metadata'"),
 ];

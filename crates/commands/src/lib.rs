@@ -48,6 +48,7 @@ pub use catalog::info::{
     add_parked_cores, needs_hub, needs_no_counters, report, shows_clients, whole_report,
 };
 pub use catalog::{acl_catalog, carried, problems, TABLE};
+pub use data::json::{redis_json_may_differ, KEEPS_EMPTIED};
 pub use data::migrate;
 pub use error::{reason, CommandError};
 pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};
@@ -56,6 +57,7 @@ pub use framework::{
     Happened, Later, NoClients, Now, Onward, RankedKey, Removal, ReplicationAction, ReplicationExec, Row,
     Run, SlotFigures, Steps, Table, ToCount, Told, TypeLimits, Visit, Wait,
 };
+pub use replication::Product;
 pub use resp::write_command;
 pub use state::command_log;
 pub use state::search as indexing;

@@ -109,9 +109,9 @@ impl TestNode {
         self.session.stream = Some(Box::default());
     }
 
-    /// Lets the next commands come from the stream of a Valkey primary.
-    pub fn follow_valkey(&mut self) {
-        self.session.stream.get_or_insert_default().is_of_valkey = true;
+    /// Lets the next commands come from the stream of such a primary.
+    pub fn follow(&mut self, product: replication::Product) {
+        self.session.stream.get_or_insert_default().product = product;
     }
 
     /// Makes the node a replica. Its client stays an ordinary one.

@@ -219,6 +219,16 @@ impl<'a> Edits<'a> {
         Some(self.most_bytes - root.text_len()).filter(|&bytes| self.edits.len() > 1 && bytes > TEXT_MAX)
     }
 
+    /// Returns the edits, in the order in which they are applied.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&[u32], &Change<'a>)> {
+        self.edits.iter().map(|edit| (&edit.place[..], &edit.change))
+    }
+
+    /// Returns a length that the text of the changed document does not exceed.
+    pub(crate) fn most_bytes(&self) -> usize {
+        self.most_bytes
+    }
+
     /// Returns whether the write changes nothing.
     pub fn is_empty(&self) -> bool {
         self.edits.is_empty()

@@ -53,4 +53,7 @@ pub enum Error {
     /// A Valkey primary has sent a write that may have had another effect there.
     #[error("this JSON write may have had another effect on the Valkey primary, so it is not applied")]
     UnlikeValkey,
+    /// Redis has sent a write that may have had another effect there.
+    #[error("this JSON write may have had another effect in RedisJSON, so it is not applied")]
+    UnlikeRedis,
 }

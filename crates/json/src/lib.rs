@@ -46,14 +46,18 @@ pub use parse::Fragment;
 pub use path::{Item, Path};
 pub use text::{quote, unescape};
 pub use view::{Child, Json, Type};
-pub use write::{Condition, Outcome, Plan, Write};
+pub use write::{Condition, Outcome, Plan, Step, Write};
 
-/// Where a write comes from.
+/// Where a write comes from. A write of another server fails if it may have had another effect there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Origin {
-    /// A client, or a server that defines writes as Redis 8 does.
+    /// A client, or Ringslot.
     #[default]
+    Ringslot,
+    /// RedisJSON 2, in Redis before version 8.
+    RedisStack,
+    /// Redis 8.
     Redis,
-    /// Valkey. The write fails if it may have had another effect there.
+    /// Valkey.
     Valkey,
 }

@@ -118,6 +118,13 @@ impl Arithmetic {
         result.is_finite().then_some(result).ok_or(Error::NotFinite)
     }
 
+    /// Returns whether RedisJSON gets the same result. Its integers are `i64`, wrap around, and stay integers in any power.
+    pub(crate) fn is_like_redis(left: Number, right: Number, result: Number) -> bool {
+        let is_unsigned = |number: Number| matches!(number, Number::Integer(_)) && number.to_i64().is_none();
+        let are_integers = matches!((left, right), (Number::Integer(_), Number::Integer(_)));
+        !(is_unsigned(left) || is_unsigned(right) || (are_integers && result.to_i64().is_none()))
+    }
+
     /// Returns whether valkey-json gets a result of the same value. It uses doubles for all but sums that fit into an `i64`.
     pub(crate) fn is_like_valkey(self, left: Number, right: Number, result: Number) -> bool {
         let Number::Integer(exact) = result else { return true };

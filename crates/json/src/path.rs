@@ -13,12 +13,14 @@ mod evaluate;
 mod expression;
 mod functions;
 mod pattern;
+mod portable;
 mod scan;
 mod select;
 mod syntax;
 mod valkey;
 
 use crate::edit::Place;
+use crate::write::Dispute;
 use crate::{limits, Budget, Error, Json, Origin};
 use select::Search;
 use smallvec::SmallVec;
@@ -30,6 +32,7 @@ pub(crate) use pattern::Patterns;
 /// A path that was parsed.
 #[derive(Debug)]
 pub struct Path<'p> {
+    text: &'p [u8],
     is_legacy: bool,
     segments: Segments<'p>,
     /// If this is set, there are no segments.
@@ -48,7 +51,7 @@ impl<'p> Path<'p> {
     /// Parses a path.
     pub fn parse(text: &'p [u8]) -> Result<Path<'p>, Error> {
         if matches!(text, b"$" | b".") {
-            return Ok(Path { is_legacy: text == b".", segments: Segments::new(), projection: None });
+            return Ok(Path { text, is_legacy: text == b".", segments: Segments::new(), projection: None });
         }
         if text.len() > limits::PATH_BYTES {
             return Err(Error::PathTooLong);
@@ -65,6 +68,24 @@ impl<'p> Path<'p> {
     /// Returns whether the path is `$` or `.`.
     pub fn is_root(&self) -> bool {
         self.segments.is_empty() && self.projection.is_none()
+    }
+
+    /// Returns whether the path has only names and indexes, and so at most one match.
+    pub fn is_singular(&self) -> bool {
+        self.projection.is_none() && self.segments.iter().all(Segment::is_singular)
+    }
+
+    /// Returns the number of segments.
+    pub fn depth(&self) -> usize {
+        self.segments.len()
+    }
+
+    /// Returns the name with which the path ends, escaped.
+    pub fn last_name(&self) -> Option<&[u8]> {
+        match self.segments.last()? {
+            Segment { descends: false, selector: Selector::Name(name) } => Some(name),
+            _ => None,
+        }
     }
 
     /// Returns whether the path has a recursive descent.
@@ -91,17 +112,19 @@ impl<'p> Path<'p> {
         }
     }
 
-    /// Returns the values that a query selects for a write.
+    /// Returns the values that a query selects for a write, and whether RedisJSON may select others.
     pub(crate) fn locate<'a>(
         &self,
         root: Json<'a>,
         origin: Origin,
         budget: &mut Budget,
-    ) -> Result<AllLocated<'a>, Error> {
+    ) -> Result<(AllLocated<'a>, Dispute), Error> {
         if origin == Origin::Valkey {
             valkey::check(self.query()?, root, budget)?;
         }
-        Search::new(root, budget).locate(self.query()?)
+        let mut search = Search::new(root, budget);
+        search.dispute.raise_if(origin != Origin::Ringslot && self.has_disputed_spelling(), Dispute::Redis);
+        Ok((search.locate(self.query()?)?, search.dispute))
     }
 
     /// If the path ends with a name, returns that, escaped, and the values that the rest of the path selects.
@@ -110,11 +133,8 @@ impl<'p> Path<'p> {
         root: Json<'a>,
         budget: &mut Budget,
     ) -> Result<Option<(&[u8], AllLocated<'a>)>, Error> {
-        let Some((Segment { descends: false, selector: Selector::Name(name) }, rest)) =
-            self.segments.split_last()
-        else {
-            return Ok(None);
-        };
+        let Some(name) = self.last_name() else { return Ok(None) };
+        let rest = &self.segments[..self.segments.len() - 1];
         Ok(Some((name, Search::new(root, budget).locate(rest)?)))
     }
 

@@ -135,8 +135,8 @@ fn depth_has_a_limit() {
         assert_eq!(parse_document(nested(129, inner).as_bytes()).err(), Some(Error::TooDeep));
         let path = format!("${}", "[0]".repeat(127));
         let append = |text| Write::Insert(None, fragment(text));
-        assert_eq!(write(&mut deepest, &path, &append("[]"), Origin::Redis), Err(Error::TooDeep));
-        assert_eq!(write(&mut deepest, &path, &append("2"), Origin::Redis), Ok(1));
+        assert_eq!(write(&mut deepest, &path, &append("[]"), Origin::Ringslot), Err(Error::TooDeep));
+        assert_eq!(write(&mut deepest, &path, &append("2"), Origin::Ringslot), Ok(1));
     }
     assert_eq!(parse_document("[".repeat(1 << 20).as_bytes()).err(), Some(Error::TooDeep));
 }
@@ -145,7 +145,7 @@ fn depth_has_a_limit() {
 fn a_document_cannot_outgrow_its_limit() {
     let mut many = document(&format!("[{}]", joined(1000, |_| "0".into())));
     let large = Write::Set(fragment(&format!("\"{}\"", "x".repeat(1 << 20))), Condition::Always);
-    assert_eq!(write(&mut many, "$[*]", &large, Origin::Redis), Err(Error::TooLarge));
+    assert_eq!(write(&mut many, "$[*]", &large, Origin::Ringslot), Err(Error::TooLarge));
     assert_eq!(root(&many).text_len(), 2001);
 }
 
@@ -199,7 +199,7 @@ fn a_write_of_valkey_fails_where_it_differs() {
         ("$.list", Write::Clear, true),
         ("$.s", Write::Clear, false),
         ("$.s", Write::Delete, true),
-        ("$.*", Write::Delete, false),
+        ("$.*", Write::Delete, true),
         ("$..n", set(), true),
         ("$.list[*].n", set(), false),
         ("$.list[*].new", set(), true),
@@ -216,7 +216,7 @@ fn a_write_of_valkey_fails_where_it_differs() {
         ("$.list[::-1]", Write::Delete, false),
     ] {
         let result = write(&mut document(text), path, &change, Origin::Valkey);
-        let expected = write(&mut document(text), path, &change, Origin::Redis);
+        let expected = write(&mut document(text), path, &change, Origin::Ringslot);
         assert_eq!(result, if is_same { expected } else { Err(Error::UnlikeValkey) }, "{path} {change:?}");
     }
 }

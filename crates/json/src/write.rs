@@ -2,15 +2,19 @@
 //!
 //! 1. A value that a path selects twice is changed once.
 //! 2. If a write replaces, removes or merges into a value, it passes over the matches within that value.
-//! 3. A write from Valkey fails if it has had another effect there. To follow Valkey instead would be wrong later: the AOF and
+//! 3. A write from Redis or Valkey fails if it has had another effect there. To follow them would be wrong later: the AOF and
 //!    further replicas get the same command, and do not know where it came from.
 
 mod merge;
+mod portable;
 
 use crate::edit::{Bytes, Change, Edits, Place};
 use crate::path::{Located, Path};
 use crate::{limits, text, Arithmetic, Budget, Error, Fragment, Json, Number, Origin, Type};
 use smallvec::SmallVec;
+
+pub(crate) use portable::Dispute;
+pub use portable::Step;
 
 /// When JSON.SET sets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,6 +76,11 @@ pub struct Plan<'w> {
     pub changed: usize,
     /// An outcome for each match, in the order of the path. Set, Merge, Delete and Clear have none.
     pub outcomes: SmallVec<[Outcome; 1]>,
+    /// Whether the path has selected a value.
+    pub has_matches: bool,
+    /// The values into which a patch is merged.
+    merged: SmallVec<[Place; 1]>,
+    dispute: Dispute,
 }
 
 struct Planner<'w, 'b> {
@@ -89,8 +98,16 @@ impl Write {
         origin: Origin,
         budget: &mut Budget,
     ) -> Result<Plan<'_>, Error> {
-        let plan = Plan { edits: Edits::new(root), changed: 0, outcomes: SmallVec::new() };
-        let matches = path.locate(root, origin, budget)?;
+        let (matches, mut dispute) = path.locate(root, origin, budget)?;
+        dispute.raise_if(self.depends_on_order(&matches), Dispute::Redis);
+        let plan = Plan {
+            edits: Edits::new(root),
+            changed: 0,
+            outcomes: SmallVec::new(),
+            has_matches: !matches.is_empty(),
+            merged: SmallVec::new(),
+            dispute,
+        };
         let mut planner = Planner { plan, origin, budget };
         match self {
             Write::Set(value, condition) => planner.set(root, path, matches, value, *condition)?,
@@ -102,19 +119,23 @@ impl Write {
                 planner.budget.allow(patch.text.len());
                 for found in outermost(matches) {
                     check_depth(found.place.len(), patch)?;
+                    planner.plan.merged.push(found.place.clone());
                     planner.merge(found.place, found.value, patch.json())?;
                     planner.plan.changed += 1;
                 }
             }
             Write::Delete => {
                 let matches = outermost(matches);
-                // Valkey keeps the key of a document that has become empty.
-                let children = || matches.iter().filter(|found| found.place.len() == 1).count();
-                planner.unlike_valkey_if(|| children() > 0 && children() == root.count())?;
+                if origin == Origin::RedisStack && portable::stack_deletes_fewer(root, &matches) {
+                    return Err(Error::UnlikeRedis);
+                }
                 matches.into_iter().try_for_each(|found| planner.delete(found))?;
             }
             Write::Clear => outermost(matches).into_iter().try_for_each(|found| planner.clear(found))?,
             _ => planner.each(self, matches)?,
+        }
+        if planner.plan.dispute.concerns(origin) {
+            return Err(Error::UnlikeRedis);
         }
         planner.plan.edits.sort();
         Ok(planner.plan)
@@ -267,6 +288,7 @@ impl<'w> Planner<'w, '_> {
                 let Some(old) = value.number() else { return Ok(None) };
                 let (new, mut text) = (arithmetic.of(old, *operand)?, SmallVec::new());
                 self.unlike_valkey_if(|| !arithmetic.is_like_valkey(old, *operand, new))?;
+                self.plan.dispute.raise_if(!Arithmetic::is_like_redis(old, *operand, new), Dispute::Redis);
                 new.print(&mut text);
                 self.change(place, *value, Change::Replace(Bytes::Made(text)))?;
                 Outcome::Number(new)

@@ -30,7 +30,7 @@ pub use core_log::CoreLog;
 pub use feeder::{Feeder, Misuse, OutputLimit, ReplicaFacts, ReplicaStage, Without, GET_ACK, PING};
 pub use gather::{Gather, GATHER_US};
 pub use history::{FullSyncNeeded, History, ReplicationId};
-pub use link::{acknowledgement, Event, Greeting, Link, LinkError};
+pub use link::{acknowledgement, Event, Greeting, Link, LinkError, Product};
 pub use merge::{join, Awaited, Merge, Passed};
 pub use offered::Offered;
 pub use stream::{Appended, Hold, Position, Stream};

@@ -93,6 +93,27 @@ pub enum LinkError {
     Aborted(String),
 }
 
+/// The kind of server that has written a stream.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Product {
+    /// Ringslot, which answers REPLCONF version with its name.
+    #[default]
+    Ringslot,
+    /// Valkey from version 8 on, which accepts REPLCONF version.
+    Valkey,
+    /// Redis from version 8 on, which refuses that, and accepts REPLCONF rdb-channel.
+    Redis,
+    /// An older Redis, such as that of Redis Stack, which refuses both.
+    RedisBefore8,
+}
+
+impl Product {
+    /// Returns whether a key stays when JSON.DEL takes the last member or element from its document.
+    pub fn keeps_emptied_documents(self) -> bool {
+        matches!(self, Product::Valkey | Product::RedisBefore8)
+    }
+}
+
 /// The newest version of Valkey whose snapshots can be read here.
 const VALKEY_VERSION: &str = "9.1.0";
 
@@ -104,6 +125,7 @@ enum AwaitedReply {
     Identity,
     Optional(&'static str),
     Version,
+    RdbChannel,
 }
 
 #[derive(Debug)]
@@ -132,7 +154,7 @@ pub struct Link {
     /// A line that is not complete yet. In a payload, bytes that were held back and are not the mark.
     line: Vec<u8>,
     output: Vec<u8>,
-    is_to_valkey: bool,
+    product: Product,
 }
 
 /// Returns the command REPLCONF ACK, which says that everything up to this offset has been applied, and up to which offset
@@ -153,7 +175,7 @@ impl Link {
         let mut output = Vec::new();
         write_command(&mut output, ["PING"]);
         let stage = LinkStage::Greeting(VecDeque::from([AwaitedReply::Ping]));
-        Link { greeting, stage, line: Vec::new(), output, is_to_valkey: false }
+        Link { greeting, stage, line: Vec::new(), output, product: Product::default() }
     }
 
     /// Takes the bytes that are to be sent now.
@@ -161,10 +183,9 @@ impl Link {
         std::mem::take(&mut self.output)
     }
 
-    /// Returns whether the primary is Valkey, once the handshake is over. Redis refuses REPLCONF version, and Ringslot
-    /// answers with its name.
-    pub fn is_to_valkey(&self) -> bool {
-        self.is_to_valkey
+    /// Returns what kind of server the primary is, once the handshake is over.
+    pub fn product(&self) -> Product {
+        self.product
     }
 
     /// Returns whether the handshake is still under way.
@@ -249,9 +270,19 @@ impl Link {
             LinkStage::Psync | LinkStage::Header if line.is_empty() => Ok(None),
             LinkStage::Greeting(asked) => {
                 let this = asked.pop_front().expect("the stage ends with the last reply");
-                let last = asked.is_empty();
                 let event = reply_to(this, &line)?;
-                self.is_to_valkey |= this == AwaitedReply::Version && line == b"+OK";
+                match (this, &line[..]) {
+                    (AwaitedReply::Version, b"+OK") => self.product = Product::Valkey,
+                    (AwaitedReply::Version, _) if line.starts_with(b"-ERR") => {
+                        // This changes nothing, and unlike INFO it needs no further right.
+                        write_command(&mut self.output, ["REPLCONF", "rdb-channel", "0"]);
+                        asked.push_back(AwaitedReply::RdbChannel);
+                    }
+                    (AwaitedReply::RdbChannel, b"+OK") => self.product = Product::Redis,
+                    (AwaitedReply::RdbChannel, _) => self.product = Product::RedisBefore8,
+                    _ => {}
+                }
+                let last = asked.is_empty();
                 match this {
                     AwaitedReply::Ping => self.send_greeting(),
                     _ if last => self.send_psync(),
@@ -370,9 +401,11 @@ fn reply_to(asked: AwaitedReply, line: &[u8]) -> Result<Option<Event<'static>>, 
         // Other servers do not know the option, and give another error.
         AwaitedReply::Identity if line.starts_with(b"-WRONGNODE") => Err(LinkError::AnotherNode),
         AwaitedReply::Optional(what) if is_error => Ok(Some(Event::Refused { what, reply: text(line) })),
-        AwaitedReply::Auth | AwaitedReply::Identity | AwaitedReply::Optional(_) | AwaitedReply::Version => {
-            Ok(None)
-        }
+        AwaitedReply::Auth
+        | AwaitedReply::Identity
+        | AwaitedReply::Optional(_)
+        | AwaitedReply::Version
+        | AwaitedReply::RdbChannel => Ok(None),
     }
 }
 
@@ -441,13 +474,16 @@ mod tests {
     }
 
     #[test]
-    fn it_knows_valkey_by_the_reply_to_its_version() {
-        for (reply, is_valkey) in
-            [("+OK", true), ("+OK Ringslot", false), ("-ERR Unrecognized option", false)]
-        {
+    fn it_knows_the_product_by_the_options_that_it_accepts() {
+        for (replies, product) in [
+            ("+OK\r\n+OK\r\n", Product::Valkey),
+            ("+OK Ringslot\r\n+OK\r\n", Product::Ringslot),
+            ("-ERR Unrecognized\r\n+OK\r\n+OK\r\n", Product::Redis),
+            ("-ERR Unrecognized\r\n+OK\r\n-ERR Unrecognized\r\n", Product::RedisBefore8),
+        ] {
             let mut link = Link::new(Greeting::default());
-            talk(&mut link, &[b"+PONG\r\n+OK\r\n", reply.as_bytes(), b"\r\n+OK\r\n"]).expect("it goes on");
-            assert_eq!(link.is_to_valkey(), is_valkey, "{reply}");
+            talk(&mut link, &[b"+PONG\r\n+OK\r\n", replies.as_bytes()]).expect("it goes on");
+            assert_eq!((link.product(), said(&mut link).pop().as_deref()), (product, Some("PSYNC ? -1")));
         }
     }
 

@@ -36,11 +36,11 @@ pub fn check(input: &[u8]) {
         }
         let Some(write) = write_of(operation, &expanded(value)) else { continue };
         let _ = write.plan(root(&document), &path, Origin::Valkey, &mut budget());
-        let Ok(plan) = write.plan(root(&document), &path, Origin::Redis, &mut budget()) else { continue };
+        let Ok(plan) = write.plan(root(&document), &path, Origin::Ringslot, &mut budget()) else { continue };
         if plan.changed * expanded(value).len() > TEXT_MAX {
             return;
         }
-        let again = write.plan(root(&loaded), &path, Origin::Redis, &mut Budget::unlimited());
+        let again = write.plan(root(&loaded), &path, Origin::Ringslot, &mut Budget::unlimited());
         let again = again.expect("a replica accepts what its primary has accepted");
         assert_eq!((plan.changed, &plan.outcomes), (again.changed, &again.outcomes));
         plan.edits.apply(&mut document);

@@ -5,6 +5,7 @@ mod aside;
 mod mirror;
 mod mixed_writes;
 mod propagation;
+mod redis_stack;
 mod replay;
 mod replicas;
 mod replication;

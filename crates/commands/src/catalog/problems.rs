@@ -7,7 +7,7 @@ use crate::framework::Table;
 use resp::Args;
 use std::fmt;
 
-/// The most characters of a command's name, and of an error, that are kept.
+/// The most characters of a command's name, and of an error or a key, that are kept.
 const NAME: usize = 64;
 const REASON: usize = 200;
 
@@ -49,8 +49,9 @@ impl Problem {
     }
 
     /// Describes a command that was answered with an error. `name` is that of its row in the table.
-    pub fn failed(offset: u64, name: &str, error: &str) -> Problem {
-        Problem::of_row(offset, name, format!("fails with '{}'", one_line(error.as_bytes(), REASON)))
+    pub fn failed(offset: u64, name: &str, key: Option<&[u8]>, error: &str) -> Problem {
+        let key = key.map(|key| format!(" for the key '{}'", one_line(key, REASON))).unwrap_or_default();
+        Problem::of_row(offset, name, format!("fails with '{}'{key}", one_line(error.as_bytes(), REASON)))
     }
 
     /// Describes a command for a database that this node does not have.

@@ -3,6 +3,7 @@
 //!
 //! This file has the table. `json/get.rs` has the commands that answer with values, `json/inspect.rs` those that answer with
 //! facts about them, `json/set.rs` those that make or remove keys, and `json/change.rs` the other writes.
+//! `json/portable.rs` has what replication from and to RedisJSON needs.
 //!
 //! 1. With a path that begins with `$`, a reply has an element for each match, which is null for a value of the wrong type.
 //! 2. With an old path, a read answers for the first match, and a write for the last one that it has changed.
@@ -11,6 +12,7 @@
 mod change;
 mod get;
 mod inspect;
+mod portable;
 mod set;
 #[cfg(test)]
 mod tests;
@@ -25,7 +27,10 @@ use change::undo;
 use datatypes::extension::ExtensionRef;
 use json::{Budget, Json, Origin};
 use keyspace::Key;
+use replication::Product;
 use resp::{parse_integer, Args};
+
+pub use portable::{redis_json_may_differ, KEEPS_EMPTIED};
 
 type Outcome = Result<(), CommandError>;
 
@@ -113,9 +118,11 @@ fn budget(is_copy: bool) -> Budget {
 }
 
 fn origin(cx: &Exec<'_>) -> Origin {
-    match &cx.session.stream {
-        Some(stream) if stream.is_of_valkey => Origin::Valkey,
-        _ => Origin::Redis,
+    match cx.session.stream.as_ref().map(|stream| stream.product) {
+        None | Some(Product::Ringslot) => Origin::Ringslot,
+        Some(Product::RedisBefore8) => Origin::RedisStack,
+        Some(Product::Redis) => Origin::Redis,
+        Some(Product::Valkey) => Origin::Valkey,
     }
 }
 

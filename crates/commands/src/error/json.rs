@@ -23,6 +23,16 @@ impl CommandError {
         fixed("ERR new objects must be created at the root")
     }
 
+    /// A value is to be set at an index that has no element.
+    pub fn beyond_json_array() -> CommandError {
+        fixed("ERR array index out of range")
+    }
+
+    /// A value is to be set by a path that has no match, and does not name one place.
+    pub fn no_static_path() -> CommandError {
+        fixed("ERR wrong static path")
+    }
+
     /// A path that has to match does not.
     pub fn no_such_path(path: &[u8]) -> CommandError {
         let path = String::from_utf8_lossy(first_bytes(path, QUOTED));

@@ -149,12 +149,14 @@ pub struct StreamErrors {
     pub first: Option<crate::error::CommandError>,
     /// Which command of the errand had it: its index and its name.
     pub command: Option<(usize, &'static str)>,
+    /// The first key of that command.
+    pub key: Option<Vec<u8>>,
     /// Whether no command runs after one has failed.
     pub stops: bool,
     /// Whether the stream is that of an atomic slot migration to this node.
     pub is_import: bool,
-    /// Whether the stream comes from Valkey, which defines some writes to JSON documents differently.
-    pub is_of_valkey: bool,
+    /// The server that has written the stream. Some writes to JSON documents depend on it.
+    pub product: replication::Product,
 }
 
 impl Session {

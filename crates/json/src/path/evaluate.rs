@@ -9,6 +9,7 @@ use super::pattern::Mode;
 use super::select::Search;
 use super::syntax::{Expression, Relation, Segment};
 use crate::compare::{equal, order, Numbers};
+use crate::write::Dispute;
 use crate::{Error, Json, Number};
 use smallvec::{smallvec, SmallVec};
 use std::cmp::Ordering;
@@ -81,14 +82,21 @@ impl<'a> Search<'a, '_> {
             Expression::Not(operand) => !self.test(operand, current)?,
             Expression::Relation(relation, sides) => {
                 match (self.evaluate(&sides[0], current)?, self.evaluate(&sides[1], current)?) {
-                    (Some(left), Some(right)) => self.relate(*relation, &left, &right)?,
+                    (Some(left), Some(right)) => {
+                        self.dispute = self.dispute.max(dispute(*relation, &left, &right));
+                        self.relate(*relation, &left, &right)?
+                    }
                     _ => false,
                 }
             }
             Expression::Query { .. } => {
-                self.evaluate(condition, current)?.is_some_and(|found| !found.is_empty())
+                let found = self.evaluate(condition, current)?.map_or(0, |found| found.len());
+                self.dispute.raise_if(found > 1, Dispute::RedisStack);
+                found > 0
             }
             _ => {
+                // In RedisJSON every constant holds.
+                self.dispute.raise_if(matches!(condition, Expression::Literal(_)), Dispute::Redis);
                 let items = self.evaluate(condition, current)?;
                 items.iter().flatten().any(|item| item.json().boolean() != Some(false))
             }
@@ -180,6 +188,31 @@ impl<'a> Search<'a, '_> {
         self.budget.read(array.scanned_bytes())?;
         Ok(array.is_array()
             && any(array.children(), |child| equal(child.value, wanted, Numbers::ByValue, self.budget))?)
+    }
+}
+
+/// Returns whether a relation may have another result in RedisJSON. There two missing values are unequal, booleans have an order,
+/// the numbers in containers are compared by type, and integers are `i64`. Version 2.8 takes several values for none.
+fn dispute(relation: Relation, left: &[Item<'_>], right: &[Item<'_>]) -> Dispute {
+    let is_order = match relation {
+        Relation::Equal | Relation::Unequal | Relation::Finds => false,
+        Relation::Less | Relation::LessOrEqual | Relation::Greater | Relation::GreaterOrEqual => true,
+        _ => return Dispute::None,
+    };
+    let is_unsigned = |value: Json<'_>| {
+        value.text_len() > 18
+            && matches!(value.number(), Some(Number::Integer(integer)) if integer > i64::MAX.into())
+    };
+    let differs = |sides: [Json<'_>; 2]| {
+        sides.into_iter().all(Json::is_container)
+            || (is_order && sides.iter().all(|side| side.boolean().is_some()))
+            || sides.into_iter().any(is_unsigned)
+    };
+    match (left, right) {
+        ([], []) => Dispute::Redis,
+        ([left], [right]) if differs([left.json(), right.json()]) => Dispute::Redis,
+        ([_, _, ..], _) | (_, [_, _, ..]) => Dispute::RedisStack,
+        _ => Dispute::None,
     }
 }
 

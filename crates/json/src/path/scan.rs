@@ -26,7 +26,7 @@ impl<'p> Scanner<'p> {
     pub fn path(mut self) -> Result<Path<'p>, Error> {
         let first = self.word();
         let is_legacy = !(matches!(first, b"$" | b"-$" | b"+$") || matches!(self.peek(), Some(b'(' | b' ')));
-        let mut path = Path { is_legacy, segments: Segments::new(), projection: None };
+        let mut path = Path { text: self.text, is_legacy, segments: Segments::new(), projection: None };
         if is_legacy && !first.is_empty() {
             path.segments.push(Segment { descends: false, selector: Selector::Name(first.into()) });
         } else if is_legacy && self.eat("*") {

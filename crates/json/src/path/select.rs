@@ -3,6 +3,7 @@
 use super::syntax::{Segment, Selector};
 use super::{AllLocated, Located};
 use crate::edit::Place;
+use crate::write::Dispute;
 use crate::{Budget, Error, Json};
 use smallvec::{smallvec, SmallVec};
 
@@ -10,6 +11,8 @@ use smallvec::{smallvec, SmallVec};
 pub struct Search<'a, 'b> {
     pub(super) root: Json<'a>,
     pub(super) budget: &'b mut Budget,
+    /// Whether RedisJSON may have selected other values so far.
+    pub(super) dispute: Dispute,
 }
 
 /// A value that the search has reached.
@@ -56,7 +59,7 @@ impl<'a> Next<'a, '_> {
 
 impl<'a, 'b> Search<'a, 'b> {
     pub fn new(root: Json<'a>, budget: &'b mut Budget) -> Search<'a, 'b> {
-        Search { root, budget }
+        Search { root, budget, dispute: Dispute::None }
     }
 
     /// Returns what some segments select from the root, with the places.
@@ -94,6 +97,11 @@ impl<'a, 'b> Search<'a, 'b> {
                 if segment.descends {
                     self.descend(&segment.selector, found, &mut next)?;
                 }
+            }
+            if segment.descends && matches!(segment.selector, Selector::Filter(_)) {
+                // RedisJSON selects a scalar twice: as a child, and by itself.
+                let has_scalar = next.list.iter().any(|found| !found.value.is_container());
+                self.dispute.raise_if(has_scalar, Dispute::Redis);
             }
         }
         Ok(next.list)
@@ -142,9 +150,16 @@ impl<'a, 'b> Search<'a, 'b> {
                     next.push(from, rank, child.value, self.budget)?;
                 }
             }
+            Selector::Filter(condition) if !value.is_container() => {
+                // RedisJSON tests the scalar itself. Only the path of a write is worth that work.
+                let differs = next.trail.is_none() || self.test(condition, value)?;
+                self.dispute.raise_if(differs, Dispute::Redis);
+            }
             Selector::Filter(condition) => {
                 for (rank, child) in value.children().enumerate() {
                     if self.test(condition, child.value)? {
+                        // RedisJSON 2.8 writes to the member whose name is this rank.
+                        self.dispute.raise_if(value.is_object() && next.trail.is_some(), Dispute::RedisStack);
                         next.push(from, rank, child.value, self.budget)?;
                     }
                 }
@@ -154,6 +169,9 @@ impl<'a, 'b> Search<'a, 'b> {
             Selector::Index(index) => {
                 if let Some((rank, element)) = element(value, *index) {
                     next.push(from, rank, element, self.budget)?;
+                } else {
+                    // RedisJSON takes an index before the array for its first element.
+                    self.dispute.raise_if(*index < 0 && value.text_len() > 2, Dispute::Redis);
                 }
             }
             Selector::Slice { start, end, step } => self.slice(from, (*start, *end, *step), next)?,

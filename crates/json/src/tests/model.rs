@@ -266,7 +266,7 @@ fn run(seed: u64) {
         let (path, after) = (path + &more, model.text());
         let parsed = Path::parse(path.as_bytes()).expect("a valid path");
         let plan = write
-            .plan(root(&stored), &parsed, Origin::Redis, &mut Budget::unlimited())
+            .plan(root(&stored), &parsed, Origin::Ringslot, &mut Budget::unlimited())
             .expect("a valid write");
         let undo =
             if let Extension::Large(value) = &stored { plan.edits.undo(&***value, usize::MAX) } else { None };

@@ -112,7 +112,7 @@ fn projections_compute() {
         ],
     );
     assert_eq!(
-        write(&mut document("[1]"), "$.length()", &Write::Delete, Origin::Redis),
+        write(&mut document("[1]"), "$.length()", &Write::Delete, Origin::Ringslot),
         Err(Error::Projection)
     );
 }
@@ -195,7 +195,7 @@ fn a_change_at_one_place_takes_the_same_work_in_any_document() {
         budget.spend(limits::WORK - 50).expect("it has them");
         let path = Path::parse(path.as_bytes()).expect("valid");
         write
-            .plan(root(&large), &path, Origin::Redis, &mut budget)
+            .plan(root(&large), &path, Origin::Ringslot, &mut budget)
             .expect("few steps")
             .edits
             .apply(&mut large);

@@ -25,8 +25,14 @@ const CHUNK: usize = 1024;
 /// Steps of freeing after each piece: more than its commands can leave.
 const FREE_STEPS: usize = usize::MAX;
 /// Parts of the errors that depend on the keys of a node, or on its number of databases.
-const DEPENDS: [&str; 5] =
-    ["no such key", "NOGROUP", "exist", "DB index is out of range", "objects are the same"];
+const DEPENDS: [&str; 6] = [
+    "no such key",
+    "NOGROUP",
+    "exist",
+    "DB index is out of range",
+    "objects are the same",
+    "created at the root",
+];
 
 /// What a file needs of the node that loads it.
 #[derive(Default)]
@@ -76,7 +82,9 @@ impl Trial {
             }
             _ => return None,
         };
-        (!DEPENDS.iter().any(|part| error.contains(part))).then(|| Problem::failed(offset, row.name, &error))
+        let key = row.first_key(args).and_then(|at| args.try_get(at));
+        (!DEPENDS.iter().any(|part| error.contains(part)))
+            .then(|| Problem::failed(offset, row.name, key, &error))
     }
 }
 

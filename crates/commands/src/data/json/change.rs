@@ -3,10 +3,12 @@
 //! Each command has a function that reads its arguments into a [`Request`]. The handler and the undo of scripts share it.
 
 use super::get::write_number;
+use super::portable::{has_float_type, log_steps, whole, KEEPS_EMPTIED};
 use super::{budget, integer, last_path, origin, Outcome};
 use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
+use crate::state::StreamErrors;
 use datatypes::extension::{Extension, Undo, Value};
 use json::{Arithmetic, Fragment, Origin, Outcome as Done, Path, Plan, Write};
 use keyspace::Key;
@@ -15,10 +17,10 @@ use resp::{Args, Reply};
 /// The text of a path, and the write.
 pub(super) type Request<'a> = Result<(&'a [u8], Write), CommandError>;
 
-/// Applies a write to the document of a key, and notes the event. Returns nothing if there is no key.
+/// Applies a write to the document of a key, notes the event, and logs the write. Returns nothing if there is no key.
 pub(super) fn apply<'w>(
     cx: &mut Exec,
-    key: Key<'_>,
+    (args, key): (Args<'_>, Key<'_>),
     (path, write): (&Path<'_>, &'w Write),
     event: Event,
 ) -> Result<Option<Plan<'w>>, CommandError> {
@@ -33,19 +35,35 @@ pub(super) fn apply<'w>(
     if plan.edits.is_empty() {
         return Ok(Some(plan));
     }
+    let is_portable =
+        || plan.is_portable(write, path) && !(matches!(write, Write::Set(..)) && has_float_type(args));
+    let needs_steps = cx.effects.wanted && !is_portable();
+    let steps = needs_steps.then(|| plan.steps(write, path, root, args.iter().map(<[u8]>::len).sum()));
     if let Some(bytes) = plan.edits.multiplied_growth(root) {
         drop(document);
         cx.room_for(bytes)?;
         document = cx.keys.edit::<Extension>(&key)?;
     }
     plan.edits.apply(&mut document);
-    // As in Redis, the key goes with the last member or element that JSON.DEL takes from the root.
-    let is_empty = |root: json::Json<'_>| root.text_len() == 2;
-    let is_gone = matches!(write, Write::Delete) && json::view(document.as_ref()).is_some_and(is_empty);
+    let root = json::view(document.as_ref()).expect("a write keeps the type");
+    // As in Redis 8, the key goes with the last member or element that JSON.DEL takes from the root.
+    let is_emptied = matches!(write, Write::Delete) && root.text_len() == 2;
+    let is_kept = |stream: &StreamErrors| {
+        stream.product.keeps_emptied_documents() || args.get(0).starts_with(KEEPS_EMPTIED)
+    };
+    let is_gone = is_emptied && !cx.session.stream.as_deref().is_some_and(is_kept);
+    let steps = match steps {
+        _ if is_gone => Vec::new(),
+        _ if is_emptied => whole(root),
+        Some(steps) => steps.unwrap_or_else(|| whole(root)),
+        None => Vec::new(),
+    };
     if is_gone {
         *document = Extension::Absent(Vec::new());
+        cx.effects.log(&[b"JSON.DEL", key.bytes]);
     }
     drop(document);
+    log_steps(cx, args, key.bytes, &steps);
     cx.shrunk(key, event, plan.changed as u64, is_gone);
     Ok(Some(plan))
 }
@@ -64,7 +82,7 @@ pub(super) fn undo(
     }
     let budget = &mut budget(call.is_copy);
     budget.allow(root.text_len());
-    let plan = write.plan(root, &path, Origin::Redis, budget).ok()?;
+    let plan = write.plan(root, &path, Origin::Ringslot, budget).ok()?;
     plan.edits.undo(value, root.text_len() / 4)
 }
 
@@ -78,7 +96,7 @@ fn change(
 ) -> Outcome {
     let (name, write) = request?;
     let (path, key) = (Path::parse(name)?, cx.key(args, 1));
-    let all = apply(cx, key, (&path, &write), event)?.ok_or_else(CommandError::no_document)?.outcomes;
+    let all = apply(cx, (args, key), (&path, &write), event)?.ok_or_else(CommandError::no_document)?.outcomes;
     let is_computed = matches!(write, Write::Compute(..));
     if path.is_legacy() {
         let last = match all.iter().rfind(|done| !matches!(done, Done::WrongType(_))).or(all.first()) {
@@ -176,7 +194,7 @@ pub(super) fn trimming(args: Args<'_>) -> Request<'_> {
 /// JSON.CLEAR key [path]: how many values were cleared.
 pub(super) fn clear(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ((path, write), key) = (clearing(args)?, cx.key(args, 1));
-    let plan = apply(cx, key, (&Path::parse(path)?, &write), Event::JSON_CLEAR)?;
+    let plan = apply(cx, (args, key), (&Path::parse(path)?, &write), Event::JSON_CLEAR)?;
     reply.integer(plan.ok_or_else(CommandError::no_document)?.changed as i64);
     Ok(())
 }

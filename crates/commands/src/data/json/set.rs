@@ -3,12 +3,13 @@
 //! A new root takes the place of the old document, which is freed in steps. The key keeps its expiry.
 
 use super::change::{apply, Request};
+use super::portable::{has_dependent_triples, log_steps, redis_json_may_differ, whole};
 use super::{budget, is, last_path, origin, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::collection::{Collection, Parts};
 use datatypes::extension::Extension;
-use json::{Budget, Condition, FloatType, Fragment, Json, Origin, Path, Reversal, Write};
+use json::{Budget, Condition, FloatType, Fragment, Json, Origin, Path, Plan, Reversal, Step, Write};
 use keyspace::{Entry, ExpiryChange, Key, NewValue, Spot, ValueRef, ValueType};
 use resp::{Args, Reply};
 use std::collections::BTreeMap;
@@ -20,17 +21,37 @@ pub(super) fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         let (condition, floats) = options(args)?;
         let value = floats.map(|floats| floats.parse(args.get(3))).transpose()?;
         let text = value.as_ref().and_then(|value| value.json().text()).unwrap_or(args.get(3));
-        set_root(cx, key, text, condition, Event::JSON_SET)?
+        let is_set = set_root(cx, key, text, condition, Event::JSON_SET)?;
+        if is_set && floats.is_some() {
+            // RedisJSON 2.8 lacks FPHA.
+            cx.log(&[b"JSON.SET", key.bytes, b"$", text]);
+        }
+        is_set
     } else {
         let write = setting(args)?.1;
-        let plan = apply(cx, key, (&path, &write), Event::JSON_SET)?;
-        match plan {
-            None if options(args)?.0 == Condition::IfPresent => false,
-            _ => plan.ok_or_else(CommandError::not_at_root)?.changed > 0,
+        let plan = apply(cx, (args, key), (&path, &write), Event::JSON_SET)?;
+        match write {
+            Write::Set(_, Condition::IfPresent) => plan.as_ref().is_some_and(|plan| plan.changed > 0),
+            _ => has_set(
+                plan.as_ref().ok_or_else(CommandError::not_at_root)?,
+                &path,
+                cx.session.stream.is_some(),
+            )?,
         }
     };
     write_ok(is_set, reply);
     Ok(())
+}
+
+/// Returns whether a write has set or added a value. As in RedisJSON, a client's path without a match is an error, unless it names
+/// one member.
+fn has_set(plan: &Plan<'_>, path: &Path<'_>, is_copy: bool) -> Result<bool, CommandError> {
+    match plan.changed > 0 {
+        is_set if is_set || plan.has_matches || is_copy => Ok(is_set),
+        _ if !path.is_singular() => Err(CommandError::no_static_path()),
+        _ if path.last_name().is_none() => Err(CommandError::beyond_json_array()),
+        _ => Ok(false),
+    }
 }
 
 pub(super) fn setting(args: Args<'_>) -> Request<'_> {
@@ -106,12 +127,12 @@ fn store(spot: Spot<'_>, document: Extension) {
     };
 }
 
-/// JSON.MERGE key path patch: OK, or null if the path neither matches nor can be made.
+/// JSON.MERGE key path patch: OK, or null if the path names a member of no object.
 pub(super) fn merge(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ((path, write), key) = (merging(args)?, cx.key(args, 1));
     let path = Path::parse(path)?;
-    let is_merged = match apply(cx, key, (&path, &write), Event::JSON_MERGE)? {
-        Some(plan) => plan.changed > 0,
+    let is_merged = match apply(cx, (args, key), (&path, &write), Event::JSON_MERGE)? {
+        Some(plan) => has_set(&plan, &path, cx.session.stream.is_some())?,
         None if origin(cx) == Origin::Valkey && matches!(&write, Write::Merge(patch) if patch.removes()) => {
             return Err(json::Error::UnlikeValkey.into());
         }
@@ -139,7 +160,7 @@ pub(super) fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         cx.shrunk(key, Event::JSON_DEL, removed.into(), true);
         removed.into()
     } else {
-        apply(cx, key, (&path, &write), Event::JSON_DEL)?.map_or(0, |plan| plan.changed)
+        apply(cx, (args, key), (&path, &write), Event::JSON_DEL)?.map_or(0, |plan| plan.changed)
     };
     reply.integer(removed as i64);
     Ok(())
@@ -154,6 +175,9 @@ pub(super) fn mset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() % 3 != 1 {
         return Err(CommandError::WrongArity("json.mset"));
     }
+    if matches!(origin(cx), Origin::RedisStack | Origin::Redis) && has_dependent_triples(args) {
+        return Err(json::Error::UnlikeRedis.into());
+    }
     let is_copy = cx.session.stream.is_some();
     let mut all = ManySets {
         origin: origin(cx),
@@ -161,6 +185,7 @@ pub(super) fn mset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         budget: budget(is_copy),
         roots: BTreeMap::new(),
         edited: Vec::new(),
+        steps: (cx.effects.wanted && redis_json_may_differ(args)).then(BTreeMap::new),
     };
     let triples = || (1..args.len()).step_by(3);
     if let Err(error) = triples().try_for_each(|at| all.set(cx, args, at)) {
@@ -176,6 +201,14 @@ pub(super) fn mset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         }
         cx.changed(key, Event::JSON_MSET, 1);
     }
+    for (name, steps) in all.steps.into_iter().flatten() {
+        let steps = steps.unwrap_or_else(|| {
+            let key = cx.keys.locate(name);
+            let document = cx.keys.edit::<Extension>(&key).expect("the key has a document");
+            whole(json::view(document.as_ref()).expect("the type is checked"))
+        });
+        log_steps(cx, args, name, &steps);
+    }
     reply.ok();
     Ok(())
 }
@@ -189,6 +222,8 @@ struct ManySets<'a> {
     roots: BTreeMap<&'a [u8], Extension>,
     /// The changes that were made in stored documents, oldest first.
     edited: Vec<(Key<'a>, Reversal)>,
+    /// What is logged for each key, unless the command is logged as it is. A key without steps is logged as a whole.
+    steps: Option<BTreeMap<&'a [u8], Option<Vec<Step>>>>,
 }
 
 impl<'a> ManySets<'a> {
@@ -199,6 +234,9 @@ impl<'a> ManySets<'a> {
         let is_stored = has_document(cx.keys.find_for_write(&key))?;
         if path.is_root() {
             self.roots.insert(key.bytes, json::parse_document(text)?);
+            if let Some(steps) = &mut self.steps {
+                steps.insert(key.bytes, None);
+            }
             return Ok(());
         }
         let write = Write::Set(Fragment::parse(text)?, Condition::Always);
@@ -206,10 +244,18 @@ impl<'a> ManySets<'a> {
             self.budget.allow(root.text_len());
             let plan = write.plan(root, &path, self.origin, &mut self.budget)?;
             // Redis and Valkey pass over a triple that an earlier one has left without a match.
-            match plan.changed {
-                0 if !self.is_copy => Err(CommandError::no_such_path(name)),
-                _ => Ok((plan.edits.multiplied_growth(root), plan.edits)),
+            if !has_set(&plan, &path, self.is_copy)? && !self.is_copy {
+                return Err(CommandError::no_such_path(name));
             }
+            if let Some(steps) = &mut self.steps {
+                let earlier = steps.entry(key.bytes).or_insert(Some(Vec::new()));
+                // Many triples with many matches each could make far more steps than the document has values.
+                *earlier = earlier.take().filter(|all| all.len() < args.len()).and_then(|mut all| {
+                    all.extend(plan.steps(&write, &path, root, key.bytes.len() + text.len())?);
+                    Some(all)
+                });
+            }
+            Ok((plan.edits.multiplied_growth(root), plan.edits))
         };
         let new = self.roots.get_mut(key.bytes);
         let (growth, edits) = match &new {

@@ -1,6 +1,7 @@
 //! The replies are those of Redis 8's documentation, and of the tests of its clients.
 
 use crate::testing::TestNode;
+use replication::Product;
 
 const DOCUMENT: &str = r#"JSON.SET d $ '{"a":[1,2,3],"s":"é","n":2,"b":true,"o":{"a":"x","n":1.5}}'"#;
 const NO_KEY: &str = "-ERR could not perform this operation on a key that doesn't exist";
@@ -91,7 +92,14 @@ fn values_are_set_merged_and_removed() {
             ("JSON.SET d $.n 1 NX", "$-1"),
             ("JSON.SET d $.new 1 XX", "$-1"),
             ("JSON.SET d $.x.y 1", "$-1"),
-            ("JSON.SET d $.a[3] 1", "$-1"),
+            ("JSON.SET d $.a[3] 1", "-ERR array index out of range"),
+            ("JSON.SET d .a[-4] 1 NX", "-ERR array index out of range"),
+            ("JSON.MERGE d $.none[0] 1", "-ERR array index out of range"),
+            ("JSON.MSET d $.a[3] 1", "-ERR array index out of range"),
+            ("JSON.SET d $.a[3] 1 XX", "$-1"),
+            ("JSON.SET d $.a[0] 1 NX", "$-1"),
+            ("JSON.SET d $.a[?(@>9)] 1", "-ERR wrong static path"),
+            ("JSON.MERGE d $..none 1", "-ERR wrong static path"),
             ("JSON.SET d $.o.new {} NX", "+OK"),
             ("JSON.SET d $..a 0", "+OK"),
             (r#"JSON.MERGE d $ '{"s":null,"o":{"new":{"x":1,"y":null}},"b":[null]}'"#, "+OK"),
@@ -268,7 +276,7 @@ fn a_replica_has_no_limit_on_work() {
 fn a_write_that_differs_in_valkey_fails_only_in_its_stream() {
     let mut node = TestNode::new();
     node.check(DOCUMENT, "+OK");
-    node.follow_valkey();
+    node.follow(Product::Valkey);
     node.check("JSON.ARRTRIM d .a 0 1", ":2");
     assert!(node.run("JSON.ARRTRIM d .a 1 -1").contains("another effect on the Valkey primary"));
     node.follow_a_primary();
@@ -281,4 +289,110 @@ fn a_pattern_is_compiled_once_for_all_documents() {
     node.check(r#"JSON.SET d $ '["A"]'"#, "+OK");
     let line = format!(r#"JSON.MGET {}'$[?(@ =~ "(?i)^[a-m]")]'"#, "d ".repeat(50));
     node.check(&line, &format!("*50{}", r#" $5 ["A"]"#.repeat(50)));
+}
+
+fn may_differ(line: &str) -> bool {
+    super::redis_json_may_differ(resp::OwnedBatch::of(&line.split(' ').collect::<Vec<_>>()).args(0))
+}
+
+#[test]
+fn a_write_that_differs_in_redis_json_fails_in_its_stream() {
+    let (none, stack, both) = ([false, false], [true, false], [true, true]);
+    for (line, expected) in [
+        ("JSON.SET d $.a[-11] 0", none),
+        ("JSON.SET d $.a[-12] 0", both),
+        ("JSON.DEL d $.a[?(@>1)]", none),
+        ("JSON.DEL d $.a[?(@>0)]", stack),
+        ("JSON.DEL d $.o[?(@>0)]", stack),
+        ("JSON.DEL d $.a[?($.a[*]==@)].x", stack),
+        ("JSON.DEL d $.n[?(@==2)]", both),
+        ("JSON.DEL d $.n[?(@==3)]", none),
+        ("JSON.DEL d $.a[?(@.x==@.y)]", both),
+        ("JSON.DEL d $[?(@>false)]", both),
+        ("JSON.DEL d $.a[?(false)]", both),
+        ("JSON.NUMINCRBY d $.a..[?(@==1)] 1", both),
+        ("JSON.NUMINCRBY d $.a[0,0] 1", both),
+        ("JSON.NUMINCRBY d $..* 1", none),
+        ("JSON.NUMINCRBY d $.n 9223372036854775807", both),
+        ("JSON.NUMPOWBY d $.n -1", both),
+        ("JSON.SET d $..* [1]", both),
+        (r#"JSON.SET d '$["a\\b"]' 1"#, both),
+        ("JSON.MSET d $.x {} d $.x.y 1", both),
+        ("JSON.MSET d $.x {} d $.xy 1", none),
+    ] {
+        let fails = [Product::RedisBefore8, Product::Redis].map(|product| {
+            let mut node = TestNode::new();
+            node.check(DOCUMENT, "+OK");
+            node.check("JSON.SET d $.a [0,1,2,3,4,5,6,7,8,9,10]", "+OK");
+            node.follow(product);
+            node.run(line).contains("another effect in RedisJSON")
+        });
+        assert_eq!(fails, expected, "{line}");
+        assert!(expected == none || may_differ(line), "{line}");
+    }
+}
+
+#[test]
+fn the_arguments_tell_that_usual_writes_are_the_same_in_redis_json() {
+    for line in [
+        "SET k v",
+        "JSON.GET d $..*",
+        "json.set d $.a[-1]['b'] 1 NX",
+        "JSON.DEL d",
+        "JSON.DEL d .a.b",
+        "JSON.NUMINCRBY d n 1",
+        "JSON.STRAPPEND d \"x\"",
+        "JSON.MSET d $.a 1 d $.b 1 e $ 1",
+    ] {
+        assert!(!may_differ(line), "{line}");
+    }
+    assert!(["JSON.FORGET d $.a", "JSON.SET d $[ 1", "JSON.NEWER d"].into_iter().all(may_differ));
+}
+
+#[test]
+fn a_write_is_logged_so_that_redis_json_does_the_same() {
+    let mut node = TestNode::new();
+    node.check(DOCUMENT, "+OK");
+    for (line, log) in [
+        ("JSON.NUMINCRBY d $..n 1", "JSON.NUMINCRBY d $..n 1"),
+        ("JSON.SET d .a[-2] 5", "JSON.SET d .a[-2] 5"),
+        ("JSON.NUMINCRBY d $.a[0,0] 1", r#"JSON.SET d $["a"][0] 2"#),
+        ("JSON.DEL d $.a[?(@<5)]", r#"JSON.DEL d $["a"][2] ; JSON.DEL d $["a"][0]"#),
+        ("JSON.ARRAPPEND d $[?(@[0])] 6 7", r#"JSON.ARRAPPEND d $["a"] 6 7"#),
+        ("JSON.ARRTRIM d $[?(@[0])] 1 1", r#"JSON.ARRTRIM d $["a"] 1 1"#),
+        ("JSON.SET d $.*.new 1 NX", r#"JSON.SET d $["o"]["new"] 1"#),
+        ("JSON.MERGE d $.a@b 1", r#"JSON.MERGE d $["a@b"] 1"#),
+        (
+            "JSON.MSET d $.x {} d $.x.y 1 e $ 1",
+            r#"JSON.SET d $["x"] {} ; JSON.SET d $["x"]["y"] 1 ; JSON.SET e $ 1"#,
+        ),
+        ("JSON.SET d $ [1,2.5] FPHA FP32", "JSON.SET d $ [1.0,2.5]"),
+        ("JSON.DEL d $.*", "JSON.DEL d"),
+        ("JSON.SET d $ {}", "JSON.SET d $ {}"),
+        (r#"JSON.SET d '$["\n"]' 1"#, r#"JSON.SET d $ {"\n":1}"#),
+    ] {
+        node.check_log(line, log);
+    }
+}
+
+#[test]
+fn an_emptied_document_stays_if_it_does_on_the_primary() {
+    for (product, name, ttl) in [
+        (Some(Product::RedisBefore8), "JSON.DEL", ":100"),
+        (Some(Product::Valkey), "JSON.FORGET", ":100"),
+        (Some(Product::Redis), "JSON.DEL", ":-2"),
+        (Some(Product::Ringslot), "JSON.DEL", ":-2"),
+        (Some(Product::Ringslot), "jSoN.DEL", ":100"),
+        (None, "jSoN.DEL", ":-2"),
+    ] {
+        let mut node = TestNode::new();
+        node.check("JSON.SET d $ [1]", "+OK");
+        node.check("EXPIRE d 100", ":1");
+        product.into_iter().for_each(|product| node.follow(product));
+        node.check_log(
+            &format!("{name} d $[0]"),
+            if ttl == ":-2" { "JSON.DEL d" } else { "JSON.SET d $ []" },
+        );
+        node.check("TTL d", ttl);
+    }
 }

@@ -16,7 +16,7 @@ use crate::control::ToReplication;
 use crate::core::cross_core::alone::Running;
 use crate::core::{table, Core};
 use crate::message::{Batch, ConnId};
-use commands::{ReplyMode, Session, StreamErrors};
+use commands::{Product, ReplyMode, Session, StreamErrors};
 use resp::{OwnedBatch, Reply};
 
 /// Commands for a core to run.
@@ -36,8 +36,8 @@ pub struct Errand {
     pub stops_at_error: bool,
     /// Whether the commands come from the source of an atomic slot migration. They wait and are refused as writes of clients are.
     pub is_import: bool,
-    /// Whether the commands come from Valkey.
-    pub is_of_valkey: bool,
+    /// The server that the commands come from.
+    pub product: Product,
 }
 
 /// The result of an errand.
@@ -71,8 +71,10 @@ impl Batch {
         self.next += 1;
         let Some(errors) = self.session.stream.as_mut().filter(|errors| errors.count > 0) else { return };
         if errors.command.is_none() {
-            let name = table().find(self.commands.args(self.next - 1)).map_or("", |(_, row)| row.name);
-            errors.command = Some((self.next - 1, name));
+            let args = self.commands.args(self.next - 1);
+            let row = table().find(args).map(|(_, row)| row);
+            errors.command = Some((self.next - 1, row.map_or("", |row| row.name)));
+            errors.key = row.and_then(|row| args.try_get(row.first_key(args)?)).map(<[u8]>::to_vec);
         }
         if errors.stops {
             self.next = self.commands.len();
@@ -93,11 +95,11 @@ impl Core {
     }
 
     pub(crate) fn errand_batch(&self, errand: Errand) -> Box<Batch> {
-        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, is_of_valkey, .. } = errand;
+        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, product, .. } = errand;
         let stream = Some(Box::new(StreamErrors {
             stops: stops_at_error,
             is_import,
-            is_of_valkey,
+            product,
             ..StreamErrors::default()
         }));
         let session = Session { db, reply_mode: ReplyMode::Off, stream, ..Session::nobody() };

@@ -147,7 +147,7 @@ impl Replication {
                 self.handle_event(event, &mut payload).await?;
             }
             // PSYNC is sent only after this, when all replies of the greeting are read.
-            self.with_primary(|primary| primary.is_valkey = link.is_to_valkey());
+            self.with_primary(|primary| primary.product = link.product());
         }
     }
 
@@ -245,7 +245,7 @@ impl Replication {
         let applier =
             applier.with_renames(self.env.config().renames()).with_active_cores(&self.env.node.active_cores);
         self.with_primary(|primary| {
-            (primary.applier, primary.counted) = (Some(applier.with_valkey(primary.is_valkey)), (0, 0));
+            (primary.applier, primary.counted) = (Some(applier.with_product(primary.product)), (0, 0));
             primary.link = LinkState::Connected;
             (primary.down_since_ms, primary.takes_over, primary.useless) = (None, false, 0);
         });

@@ -5,6 +5,7 @@ use super::Replication;
 use crate::control::stream::Stream;
 use apply::applier::Applier;
 use commands::facts::{LinkClient, LinkState, PrimaryFacts};
+use replication::Product;
 use runtime::control::Task;
 use runtime::mailbox::Sender;
 use std::cell::Cell;
@@ -47,8 +48,8 @@ pub struct Primary {
     pub sync: SyncLink,
     /// Whether the primary has asked this node to come back later, in sync commit.
     pub retries_soon: bool,
-    /// Whether the primary is Valkey, by the last handshake.
-    pub is_valkey: bool,
+    /// What kind of server the primary is, by the last handshake.
+    pub product: Product,
     /// The queue of the task that writes to the primary.
     pub outgoing: Option<Sender<Vec<u8>>>,
     /// The task that keeps the link. The link ends when the task is dropped.
@@ -99,7 +100,8 @@ impl Replication {
     /// Moves the bytes that the cores have applied into this node's history. Returns whether there were any.
     pub(super) fn take_applied(&self) -> bool {
         self.with_primary(|primary| {
-            let Some(applier) = &primary.applier else { return false };
+            let Some(applier) = &mut primary.applier else { return false };
+            applier.mark_deletions(&mut primary.unapplied, self.log.offset());
             let applied = (applier.processed() - self.log.offset()) as usize;
             let (front, back) = primary.unapplied.as_slices();
             match front.get(..applied) {

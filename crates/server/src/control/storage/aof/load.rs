@@ -14,6 +14,7 @@ use apply::applier::{Applier, Problem, Step};
 use apply::load::{Facts, Loader};
 use config::Id;
 use node::{KeysHere, Ran};
+use replication::Product;
 use runtime::control::DataFile;
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -132,6 +133,11 @@ impl Loading {
             while let Some(piece) = reader.next_piece() {
                 match piece {
                     Piece::Commands { bytes, offset } => {
+                        // Only the commands of Ringslot have offsets.
+                        if positions.given == 0 && offset.is_none() && facts.is_before_redis_8() {
+                            let of_redis = |applier: Applier| applier.with_product(Product::RedisBefore8);
+                            self.with_load(|load| load.applier = load.applier.take().map(of_redis));
+                        }
                         let length = bytes.len();
                         self.apply_stored(bytes)?;
                         positions.add(reader.piece_offset(), length);

@@ -1,0 +1,68 @@
+//! What the text of a path alone tells about how RedisJSON reads it. `select.rs` and `evaluate.rs` find what depends on the document.
+
+use super::syntax::{Segment, Selector};
+use super::Path;
+use crate::text;
+
+impl Path<'_> {
+    /// Returns whether the path has only names, indexes, wildcards and descents, in a spelling that RedisJSON 2.8 accepts.
+    pub fn is_plain(&self) -> bool {
+        let mut rest = self.text;
+        while let Some((&byte, behind)) = rest.split_first() {
+            let is_bare = byte.is_ascii_alphanumeric() || b"$.*_-+/%^:#`".contains(&byte);
+            match if byte == b'[' { behind_brackets(behind) } else { is_bare.then_some(behind) } {
+                Some(behind) => rest = behind,
+                None => return false,
+            }
+        }
+        self.projection.is_none()
+    }
+
+    /// Returns whether the path names one place, which is the same for RedisJSON in every document.
+    pub fn is_portable(&self) -> bool {
+        let may_precede_array = |segment: &Segment<'_>| matches!(segment.selector, Selector::Index(..-1));
+        self.is_plain() && self.is_singular() && !self.segments.iter().any(may_precede_array)
+    }
+
+    /// Returns whether RedisJSON may take the path for another one. That module keeps the backslashes of a name that it adds, and
+    /// takes `$` before a space for a name.
+    pub(super) fn has_disputed_spelling(&self) -> bool {
+        let is_escaped = |segment: &Segment<'_>| matches!(&segment.selector, Selector::Name(name) if name.contains(&b'\\'));
+        self.text.contains(&b'\\') || self.text.starts_with(b"$ ") || self.segments.iter().any(is_escaped)
+    }
+
+    /// Returns bytes for the value within which the path reads and selects. Writes to two paths are independent of each other,
+    /// unless the bytes of one begin with those of the other.
+    pub fn scope(&self) -> Vec<u8> {
+        let mut scope = Vec::new();
+        // A filter may refer to the root.
+        if self.text.contains(&b'?') && self.text[1..].contains(&b'$') {
+            return scope;
+        }
+        for segment in self.segments.iter().take_while(|segment| !segment.descends) {
+            match &segment.selector {
+                Selector::Name(name) => scope.extend_from_slice(name),
+                Selector::Index(index @ 0..) => scope.extend(itoa::Buffer::new().format(*index).bytes()),
+                _ => break,
+            }
+            scope.push(0);
+        }
+        scope
+    }
+}
+
+/// Passes a wildcard, an index or a name without escapes, and the closing bracket. Returns what follows.
+fn behind_brackets(inside: &[u8]) -> Option<&[u8]> {
+    let behind = match inside {
+        [b'*' | b'0', rest @ ..] => rest,
+        [b'1'..=b'9', rest @ ..] | [b'-', b'1'..=b'9', rest @ ..] => {
+            &rest[rest.iter().position(|byte| !byte.is_ascii_digit())?..]
+        }
+        [quote @ (b'"' | b'\''), rest @ ..] => {
+            let end = rest.iter().position(|byte| byte == quote || text::needs_escape(*byte))?;
+            rest[end..].strip_prefix(&[*quote])?
+        }
+        _ => return None,
+    };
+    behind.strip_prefix(b"]")
+}
