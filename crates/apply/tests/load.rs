@@ -228,7 +228,7 @@ fn a_key_may_come_twice_only_with_the_same_value_and_expiry() {
     let refused = Err(LoadError::Duplicate);
     for format in [SnapshotFormat::Rdb(10), SnapshotFormat::Native] {
         for (value, expiry, expected) in
-            [("v", None, Ok(())), ("w", None, refused), ("v", Some(1 << 50), refused)]
+            [("v", None, Ok(())), ("w", None, refused.clone()), ("v", Some(1 << 50), refused.clone())]
         {
             let mut node = Node::new(2);
             let twice = file_of(format, [(0, "a", "v", None), (0, "b", "v", None), (0, "a", value, expiry)]);
@@ -254,7 +254,7 @@ fn what_cannot_be_here_ends_a_load() {
             let mut wrong = file(format, &[(0, "c")]);
             let last = wrong.len() - 1;
             wrong[last] ^= 1;
-            assert_eq!(load(&mut node, 4, &wrong, 10), Err(checksum));
+            assert_eq!(load(&mut node, 4, &wrong, 10), Err(checksum.clone()));
         }
     }
 }

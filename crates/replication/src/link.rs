@@ -512,8 +512,8 @@ mod tests {
         let refused = talk(&mut link, &[b"+OK\r\n+OK\r\n-ERR what", b"?\r\n-ERR no such option\r\n"])
             .expect("not needed");
         assert_eq!(refused, ["Refused { what: \"REPLCONF ip-address\", reply: \"-ERR what?\" }"]);
-        assert!(said(&mut link).is_empty() && link.is_greeting());
-        assert_eq!(talk(&mut link, &[b"+OK\r\n"]), Ok(vec![]));
+        assert!(said(&mut link) == ["REPLCONF rdb-channel 0"] && link.is_greeting());
+        assert_eq!(talk(&mut link, &[b"+OK\r\n+OK\r\n"]), Ok(vec![]));
         assert_eq!(said(&mut link), [format!("PSYNC {ID} 43")]);
         let other = "f".repeat(40);
         assert_eq!(
