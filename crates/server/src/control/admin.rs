@@ -14,7 +14,7 @@
 mod drain;
 mod ending;
 mod indexes;
-mod ledger_file;
+mod ledger_driver;
 mod published;
 mod settings;
 mod users;

@@ -8,28 +8,21 @@
 mod flushes;
 mod sharing;
 
-use super::ledger_file::LedgerFile;
+use super::ledger_driver::LedgerDriver;
 use super::Admin;
-use crate::messages::{Inbound, Membership, ToBus, ToHub};
+use crate::messages::{Inbound, Membership, ToHub};
 use cluster::NodeId;
 use config::Config;
 use ledger::Book;
 use node::FromControl;
-use runtime::clock::{mono_us, unix_ms};
+use runtime::clock::unix_ms;
 use runtime::control::Ctx;
 use sharing::Sharing;
-
-/// The time between two lines in the log about problems.
-const QUIET_US: u64 = 60_000_000;
 
 /// This node's ledger of indexes.
 pub struct SharedIndexes {
     sharing: Sharing,
-    file: LedgerFile,
-    /// The digest of the ledger in the file.
-    stored: u128,
-    /// When the log may be told of the next problem, on the monotonic clock.
-    quiet_until_us: u64,
+    driver: LedgerDriver,
 }
 
 /// Something that concerns the ledger.
@@ -49,33 +42,15 @@ pub enum Event {
 impl SharedIndexes {
     /// Reads the stored ledger, in cluster mode.
     pub fn load(config: &Config) -> Result<Option<SharedIndexes>, String> {
-        let stored = config.cluster_enabled().then(|| LedgerFile::read(config, Book::Indexes, "indexes"));
-        Ok(stored.transpose()?.map(|(ledger, file)| SharedIndexes {
-            stored: ledger.digest(),
-            sharing: Sharing::new(ledger),
-            file,
-            quiet_until_us: 0,
-        }))
+        let stored = config.cluster_enabled().then(|| LedgerDriver::load(config, Book::Indexes));
+        Ok(stored
+            .transpose()?
+            .map(|(ledger, driver)| SharedIndexes { sharing: Sharing::new(ledger), driver }))
     }
 
     /// Writes the file if it lacks something. The change holds even if that fails.
     pub async fn store(&mut self, cx: &Ctx) {
-        let ledger = self.sharing.ledger();
-        if ledger.digest() != self.stored {
-            match self.file.write(cx, ledger).await {
-                Ok(()) => self.stored = ledger.digest(),
-                Err(error) => self.complain(&format!(
-                    "The cluster's indexes cannot be stored, which is tried each second: {error}"
-                )),
-            }
-        }
-    }
-
-    fn complain(&mut self, text: &str) {
-        if mono_us() >= self.quiet_until_us {
-            self.quiet_until_us = mono_us() + QUIET_US;
-            tracing::warn!("{text}");
-        }
+        drop(self.driver.store(cx, self.sharing.ledger()).await);
     }
 }
 
@@ -88,13 +63,14 @@ impl Admin {
             Event::Changed => {}
             Event::Message(from, text) => match Book::Indexes.read(&text) {
                 Ok(contents) => sharing.handle_message(from, contents),
-                Err(damage) => sharing
-                    .problems
-                    .push(format!("A message of node {from} about indexes is ignored: {damage}")),
+                Err(damage) => shared.driver.ignore(from, damage),
             },
             Event::Ended(error) => sharing.handle_end(error),
             Event::Place(membership) => sharing.membership = Some(membership),
-            Event::Second => sharing.handle_tick(),
+            Event::Second => {
+                sharing.handle_tick();
+                shared.driver.handle_tick();
+            }
         }
         let (changes, catalog) = self.facts.definitions.take_changes();
         sharing.handle_changes(changes, unix_ms());
@@ -104,14 +80,12 @@ impl Admin {
         let node_timeout_s =
             self.config.sync_commit().then(|| self.config.cluster_node_timeout().div_ceil(1000));
         let (messages, released) = (sharing.take_messages(), sharing.take_released(node_timeout_s));
-        std::mem::take(&mut sharing.problems).iter().for_each(|problem| shared.complain(problem));
+        sharing.problems.drain(..).for_each(|problem| shared.driver.complain(problem));
         if !messages.is_empty() || released.is_some() || is_second {
             // A digest confirms a change, and an older file would undo it after a crash.
             shared.store(cx).await;
         }
-        for message in messages {
-            let _ = bus.push(ToBus::Indexes(message)).await;
-        }
+        shared.driver.send(bus, messages).await;
         if let Some(version) = released {
             for core in &self.cores {
                 let _ = core.push(Inbound::Node(FromControl::DefinitionsShared(version))).await;

@@ -12,9 +12,9 @@
 
 mod libraries;
 
-use super::ledger_file::LedgerFile;
+use super::ledger_driver::LedgerDriver;
 use super::Admin;
-use crate::messages::{Inbound, Membership, ToBus, ToHub};
+use crate::messages::{Inbound, Membership, ToHub};
 use cluster::NodeId;
 use commands::{reason, CommandError};
 use config::{Config, Id, SetContext};
@@ -32,26 +32,16 @@ use std::sync::Arc;
 const DIRECTIVE: &str = "directive";
 /// Seconds between two attempts to follow a directive.
 const RETRY_S: u64 = 5;
-/// Seconds between two lines in the log about one lasting problem.
-const QUIET_S: u64 = 60;
 
 /// This node's part in `config-cluster`.
 pub struct SharedSettings {
     exchange: Exchange<NodeId>,
-    file: LedgerFile,
-    /// Whether the file lacks something of the ledger.
-    is_unsaved: bool,
+    driver: LedgerDriver,
     membership: Option<Membership>,
     /// The directives whose entries may not be in force.
     pending: BTreeSet<Id>,
     libraries: Libraries,
     seconds: u64,
-    /// The problems that the log has lately been told of.
-    told: BTreeSet<String>,
-}
-
-fn read_ledger(config: &Config) -> Result<(Ledger, LedgerFile), String> {
-    LedgerFile::read(config, Book::Settings, "settings")
 }
 
 /// Returns the directive of an entry, if this version has it and shares it.
@@ -68,7 +58,9 @@ pub fn lay_over(config: &mut Config) -> Result<(), String> {
     if !config.config_cluster() {
         return Ok(());
     }
-    for entry in read_ledger(config)?.0.entries().filter(|entry| directive_of(entry).is_some()) {
+    for entry in
+        LedgerDriver::load(config, Book::Settings)?.0.entries().filter(|entry| directive_of(entry).is_some())
+    {
         // The running node tries again, and tells why it fails.
         if config
             .set(&[(entry.name(), value_of(entry))], SetContext::default())
@@ -86,16 +78,15 @@ pub fn lay_over(config: &mut Config) -> Result<(), String> {
 impl SharedSettings {
     /// Reads the stored ledger, if the node has `config-cluster`.
     pub fn load(config: &Config) -> Result<Option<SharedSettings>, String> {
-        let stored = config.config_cluster().then(|| read_ledger(config)).transpose()?;
-        Ok(stored.map(|(ledger, file)| SharedSettings {
+        let stored =
+            config.config_cluster().then(|| LedgerDriver::load(config, Book::Settings)).transpose()?;
+        Ok(stored.map(|(ledger, driver)| SharedSettings {
             pending: ledger.entries().filter_map(|entry| directive_of(entry)).collect(),
             exchange: Exchange::new(ledger),
-            file,
-            is_unsaved: false,
+            driver,
             membership: None,
             libraries: Libraries::default(),
             seconds: 0,
-            told: BTreeSet::new(),
         }))
     }
 
@@ -103,13 +94,6 @@ impl SharedSettings {
     fn publish(&mut self, entries: &[Arc<Entry>]) {
         if !entries.is_empty() && !self.membership.is_some_and(Membership::is_alone) {
             self.exchange.publish(entries);
-            self.is_unsaved = true;
-        }
-    }
-
-    fn complain(&mut self, text: String) {
-        if self.told.len() < Id::ALL.len() && self.told.insert(text.clone()) {
-            tracing::warn!("{text}");
         }
     }
 }
@@ -121,7 +105,7 @@ impl Admin {
         shared.membership = Some(membership);
         if membership.is_alone() && shared.exchange.ledger().entries().next().is_some() {
             tracing::info!("This node is in no cluster, so it forgets the settings of its former one");
-            (shared.exchange, shared.is_unsaved) = (Exchange::new(Ledger::new(Book::Settings)), true);
+            shared.exchange = Exchange::new(Ledger::new(Book::Settings));
             shared.pending.clear();
         }
         self.share_libraries(cx).await;
@@ -152,13 +136,9 @@ impl Admin {
         }
         let changes = match Book::Settings.read(text) {
             Ok(contents) => shared.exchange.handle_message(from, contents),
-            Err(damage) => {
-                return shared
-                    .complain(format!("A message of node {from} about settings is ignored: {damage}"))
-            }
+            Err(damage) => return shared.driver.ignore(from, damage),
         };
         for entry in &changes {
-            shared.is_unsaved = true;
             shared.pending.extend(directive_of(entry));
             match directive_of(entry).is_some() || entry.kind() == libraries::LIBRARY {
                 true => tracing::info!(
@@ -166,7 +146,9 @@ impl Admin {
                     entry.kind(),
                     entry.name().escape_ascii()
                 ),
-                false => shared.complain(format!("This version does not follow the cluster's {entry:?}")),
+                false => {
+                    shared.driver.complain(format!("This version does not follow the cluster's {entry:?}"))
+                }
             }
         }
         self.send_settings().await;
@@ -183,9 +165,7 @@ impl Admin {
         shared.libraries.handle_tick();
         let seconds = shared.seconds;
         shared.seconds += 1;
-        if seconds.is_multiple_of(QUIET_S) {
-            shared.told.clear();
-        }
+        shared.driver.handle_tick();
         if seconds.is_multiple_of(RETRY_S) {
             self.follow_directives(cx).await;
         }
@@ -199,7 +179,7 @@ impl Admin {
         let Some(shared) = &mut self.shared_settings else { return };
         shared.libraries.note_end(error.is_some(), &self.facts.functions.all().0);
         if let Some(error) = error {
-            shared.complain(format!(
+            shared.driver.complain(format!(
                 "This node does not have the cluster's libraries, and tries again: {error}"
             ));
         }
@@ -255,7 +235,7 @@ impl Admin {
                 Ok(()) => config = next,
                 Err(error) => {
                     shared.pending.insert(id);
-                    shared.complain(format!(
+                    shared.driver.complain(format!(
                         "This node does NOT have the cluster's '{} {}': {error}",
                         id.name(),
                         value.escape_ascii()
@@ -271,22 +251,12 @@ impl Admin {
 
     /// Writes the file if it lacks something.
     pub(super) async fn store_settings(&mut self, cx: &Ctx) -> io::Result<()> {
-        let Some(shared) = self.shared_settings.as_mut().filter(|shared| shared.is_unsaved) else {
-            return Ok(());
-        };
-        let result = shared.file.write(cx, shared.exchange.ledger()).await;
-        shared.is_unsaved = result.is_err();
-        result.inspect_err(|error| {
-            shared.complain(format!(
-                "The cluster's settings cannot be stored, which is tried each second: {error}"
-            ))
-        })
+        let Some(shared) = &mut self.shared_settings else { return Ok(()) };
+        shared.driver.store(cx, shared.exchange.ledger()).await
     }
 
     async fn send_settings(&mut self) {
         let (Some(shared), Some(bus)) = (&mut self.shared_settings, &self.bus) else { return };
-        for message in shared.exchange.take_messages() {
-            let _ = bus.push(ToBus::Settings(message)).await;
-        }
+        shared.driver.send(bus, shared.exchange.take_messages()).await;
     }
 }

@@ -8,10 +8,10 @@
 //!
 //! Not here: what is sent when, and which change wins (`acl::sharing`); what ACL LOAD keeps (`acl::Filed`).
 
-use super::ledger_file::LedgerFile;
+use super::ledger_driver::LedgerDriver;
 use super::Admin;
 use crate::control::storage::places::{beside_nodes_conf, path};
-use crate::messages::{Membership, ToBus};
+use crate::messages::Membership;
 use acl::sharing::{self, Book, Change, Sharing};
 use acl::Filed;
 use cluster::NodeId;
@@ -22,9 +22,6 @@ use runtime::control::{read_file, replace_secret_file, unless_missing, Ctx};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-
-/// Seconds between two lines in the log about one lasting problem.
-const QUIET_S: u32 = 60;
 
 const TWO_PASSWORDS: &str =
     "'requirepass' is none of the passwords that the ACL file gives the user 'default'";
@@ -40,15 +37,11 @@ pub struct StoredUsers {
 /// This node's part in `acl-cluster`.
 pub struct SharedUsers {
     sharing: Sharing<NodeId>,
-    file: LedgerFile,
+    driver: LedgerDriver,
     /// Where the node keeps the lines that it last knew of its `aclfile`.
     lines_file: PathBuf,
     /// The lines of the `aclfile` that `lines_file` does not have yet.
     unsaved_lines: Option<Vec<u8>>,
-    /// Whether the file lacks something of the ledger.
-    is_unsaved: bool,
-    /// Seconds until the next problem is logged.
-    quiet_s: u32,
     /// Whether the node knows no other node and has no slots.
     is_alone: bool,
     /// Whether the node knows another node.
@@ -86,7 +79,7 @@ fn contradicts(config: &Config, filed: &Filed, shared: Option<&SharedUsers>) -> 
 
 /// Reads the stored ledger, and lays its users over those of the configuration.
 fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, String> {
-    let (ledger, file) = LedgerFile::read(config, Book::Users, "users")?;
+    let (ledger, driver) = LedgerDriver::load(config, Book::Users)?;
     let own = config.users().clone();
     apply(ledger.entries(), config, u64::MAX);
     for user in own.iter().filter(|user| config.users().find(user.name()).is_none_or(|(_, now)| now != *user))
@@ -110,16 +103,7 @@ fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, St
         filed.text()
     });
     let sharing = Sharing::new(ledger);
-    Ok(SharedUsers {
-        sharing,
-        file,
-        lines_file,
-        unsaved_lines,
-        is_unsaved: false,
-        quiet_s: 0,
-        is_alone: false,
-        knows_others: true,
-    })
+    Ok(SharedUsers { sharing, driver, lines_file, unsaved_lines, is_alone: false, knows_others: true })
 }
 
 fn read_known_lines(file: &std::path::Path, config: &Config) -> Filed {
@@ -166,9 +150,7 @@ fn apply<'a>(
 impl SharedUsers {
     async fn save(&mut self, cx: &Ctx) -> io::Result<()> {
         self.save_lines(cx).await;
-        let result = self.file.write(cx, self.sharing.ledger()).await;
-        self.is_unsaved = result.is_err();
-        result
+        self.driver.store(cx, self.sharing.ledger()).await
     }
 
     async fn save_lines(&mut self, cx: &Ctx) {
@@ -179,13 +161,6 @@ impl SharedUsers {
             tracing::warn!(
                 "{name} cannot be written, so after a restart ACL LOAD may bring old passwords back: {error}"
             );
-        }
-    }
-
-    fn complain(&mut self, text: std::fmt::Arguments<'_>) {
-        if self.quiet_s == 0 {
-            self.quiet_s = QUIET_S;
-            tracing::warn!("{text}");
         }
     }
 }
@@ -287,12 +262,9 @@ impl Admin {
     pub(super) async fn receive_users(&mut self, from: NodeId, text: &[u8]) {
         let Some(shared) = &mut self.shared_users else { return };
         match shared.sharing.handle_message(unix_ms(), from, text, self.config.users()) {
-            Err(damage) => {
-                shared.complain(format_args!("A message of node {from} about users is ignored: {damage}"))
-            }
+            Err(damage) => shared.driver.ignore(from, damage),
             Ok(changes) if changes.is_empty() => drop(shared.sharing.take_warnings()),
             Ok(changes) => {
-                shared.is_unsaved = true;
                 tracing::info!("Node {from} has sent changes of {} users", changes.len());
                 shared.sharing.take_warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
                 let mut config = Config::clone(&self.config);
@@ -306,7 +278,7 @@ impl Admin {
     /// Once a second: lets the other nodes compare their users with ours, and stores what they have sent.
     pub(super) async fn compare_users(&mut self, cx: &Ctx) {
         let Some(shared) = &mut self.shared_users else { return };
-        shared.quiet_s = shared.quiet_s.saturating_sub(1);
+        shared.driver.handle_tick();
         shared.sharing.handle_tick();
         self.store_users(cx).await;
         self.send_users().await;
@@ -315,21 +287,11 @@ impl Admin {
     /// Writes the files of `acl-cluster` if they lack something.
     pub(super) async fn store_users(&mut self, cx: &Ctx) {
         let Some(shared) = &mut self.shared_users else { return };
-        shared.save_lines(cx).await;
-        if !shared.is_unsaved {
-            return;
-        }
-        if let Err(error) = shared.save(cx).await {
-            shared.complain(format_args!(
-                "The cluster's users cannot be stored, which is tried each second: {error}"
-            ));
-        }
+        drop(shared.save(cx).await);
     }
 
     async fn send_users(&mut self) {
         let (Some(shared), Some(bus)) = (&mut self.shared_users, &self.bus) else { return };
-        for message in shared.sharing.take_messages() {
-            let _ = bus.push(ToBus::Users(message)).await;
-        }
+        shared.driver.send(bus, shared.sharing.take_messages()).await;
     }
 }
