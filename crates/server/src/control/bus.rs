@@ -385,8 +385,7 @@ impl Driver {
 
     /// Begins a lease if the node has none and needs one. With its first replica it can be replaced before its next tick.
     fn begin_lease(&mut self) {
-        let has_lease = self.facts.bus.is_lease_over(u64::MAX);
-        if !has_lease {
+        if !self.facts.bus.has_lease() {
             let now_ms = self.clock.now_ms();
             self.renew_lease(now_ms);
         }

@@ -35,6 +35,11 @@ impl BusFacts {
         self.lease_until_us.store(until_us.unwrap_or(0), Ordering::SeqCst);
     }
 
+    /// Returns whether writes depend on a lease, which may have run out.
+    pub fn has_lease(&self) -> bool {
+        self.lease_until_us.load(Ordering::SeqCst) != 0
+    }
+
     /// Returns whether the bus has let its lease run out.
     pub fn is_lease_over(&self, now_us: u64) -> bool {
         (1..=now_us).contains(&self.lease_until_us.load(Ordering::SeqCst))
