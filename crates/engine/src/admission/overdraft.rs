@@ -8,7 +8,7 @@
 use super::{Caller, KeysAre, Request};
 use crate::long_replies::is_long_part;
 use crate::Engine;
-use commands::passing::{Overdrawn, SMALL};
+use commands::passing::Overdrawn;
 use commands::{Command, Run, RunsAt, Session};
 use resp::{Args, Mark, Reply};
 
@@ -36,7 +36,7 @@ impl Engine {
     ) {
         let (node, bytes) = (&self.facts.node, reply.len_since(mark));
         let is_long =
-            bytes > node.scale.of(SMALL) || session.in_exec && is_long_part(reply.len() - bytes, bytes);
+            bytes > self.reply_room.short() || session.in_exec && is_long_part(reply.len() - bytes, bytes);
         let is_sent = !session.in_script && session.stream.is_none();
         if is_long && is_sent && self.may_overdraw(row, session.in_exec && !self.reply_room.is_trying_whole())
         {
@@ -63,16 +63,22 @@ impl Engine {
             _ => return false,
         };
         let (passing, overdrawn) = (&self.facts.node.passing, self.gates.overdrawn);
-        let (mut is_suspect, mut bytes) = (false, 0_usize);
+        let is_known = |kind| passing.long_kinds().has(kind);
+        let is_suspect = |row: &Command, args: Args<'_>| {
+            self.may_overdraw(row, at_once)
+                && (overdrawn == Overdrawn::Far || is_known(self.kind_of(row, args)))
+        };
+        let mut has_suspect = false;
+        request.for_each_command(session, |_, row, args| has_suspect |= is_suspect(row, args));
+        if !has_suspect {
+            return false;
+        }
+        let mut bytes = 0_usize;
         request.for_each_command(session, |db, row, args| {
-            let kind = self.kind_of(row, args);
-            let is_known = |kind| passing.long_kinds().has(kind);
-            let may_be_long =
-                self.may_overdraw(row, at_once) && (overdrawn == Overdrawn::Far || is_known(kind));
-            is_suspect |= may_be_long;
+            let may_be_long = is_suspect(row, args);
             // All keys of a transaction count: one command may show what an earlier one makes of other keys.
             bytes = bytes.saturating_add(match (row.run, request.keys) {
-                _ if may_be_long && is_known(beyond_keys(kind)) => usize::MAX,
+                _ if may_be_long && is_known(beyond_keys(self.kind_of(row, args))) => usize::MAX,
                 (Run::Keys(_), KeysAre::Here) => self.memory_of_keys(db, row, args),
                 // The gates are asked again when the keys are there.
                 (Run::Keys(_), KeysAre::OnOtherCore | KeysAre::Locked) => 0,
@@ -81,7 +87,7 @@ impl Engine {
             });
         });
         let has_reserve = overdrawn == Overdrawn::Room && passing.is_modest(bytes);
-        is_suspect && bytes > self.facts.node.scale.of(SMALL) && !has_reserve
+        bytes > self.reply_room.short() && !has_reserve
     }
 
     /// Returns the hash of a command's script or function, or else of its name.
