@@ -35,6 +35,14 @@ class Customer(HashModel, index=True):
         database = DATABASE
 
 
+class Login(HashModel, index=True):
+    user: str = Field(index=True)
+    token: str = Field(expire=3600)
+
+    class Meta:
+        database = DATABASE
+
+
 class Address(EmbeddedJsonModel, index=True):
     city: str = Field(index=True)
 
@@ -84,6 +92,15 @@ def hashes() -> None:
     check_equal(by_age(), ["c0", "c1", "c2", "c4"], "what a deletion leaves")
 
 
+def expiring_fields() -> None:
+    """redis-om sets the TTLs of fields only if INFO names Redis 7.4 or later."""
+    login = Login(user="ann", token="secret").save()
+    for moment in ["a save", "an update"]:
+        ttls = DATABASE.httl(login.key(), "user", "token")
+        check_equal([ttl > 0 for ttl in ttls], [False, True], f"the fields with a TTL after {moment}")
+        login.update(user="bea")
+
+
 def documents() -> None:
     for name, city, goods, rating, longitude, latitude in [
         ("Leaf House", "Berlin", ["green", "tea"], 4.5, 13.40, 52.52),
@@ -119,6 +136,7 @@ def documents() -> None:
 def main() -> None:
     Migrator().run()
     hashes()
+    expiring_fields()
     documents()
     again = Migrator()
     again.detect_migrations()

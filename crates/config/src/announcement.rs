@@ -9,7 +9,7 @@ pub struct Version(pub [u8; 3]);
 /// The server as which a node introduces itself in INFO, HELLO and scripts. Its commands and formats do not depend on that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Announcement {
-    /// The version of Redis whose replies the node gives.
+    /// Redis 7.4.0. Libraries use the TTLs of hash fields, and their client-side cache, only from this version on.
     #[default]
     Default,
     /// This version of Redis.
@@ -19,6 +19,9 @@ pub enum Announcement {
 }
 
 impl Version {
+    /// The version of Redis from which Valkey descends. Every release of Valkey tells it as its `redis_version`.
+    pub const FORK: Version = Version([7, 2, 4]);
+
     fn parse(text: &[u8]) -> Option<Version> {
         let number = |part: &[u8]| std::str::from_utf8(part).ok()?.parse().ok();
         let numbers: Option<Vec<u8>> = text.split(|&byte| byte == b'.').map(number).collect();
@@ -57,11 +60,12 @@ impl Announcement {
         }
     }
 
-    /// Returns the version of Redis that is told. Every release of Valkey tells 7.2.4, from which it descends.
+    /// Returns the version of Redis that is told.
     pub fn redis_version(self) -> Version {
         match self {
             Announcement::Redis(version) => version,
-            Announcement::Default | Announcement::Valkey(_) => Version([7, 2, 4]),
+            Announcement::Default => Version([7, 4, 0]),
+            Announcement::Valkey(_) => Version::FORK,
         }
     }
 

@@ -116,5 +116,5 @@ fn langgraph_resumes_threads_and_finds_memories_on_a_cluster() {
 #[test]
 #[ignore = "needs Python: make test-all"]
 fn redis_om_finds_hashes_and_documents_on_a_node() {
-    on_nodes(1, 48, search_library("redis_om_models.py"));
+    on_nodes(1, 50, search_library("redis_om_models.py"));
 }

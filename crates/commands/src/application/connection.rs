@@ -13,15 +13,10 @@ use crate::framework::table::{Categories, Command, Flags, Handler, Run, Trait};
 use crate::framework::Exec;
 use crate::state::acl_log::{Attempt, Refused};
 use crate::state::{hand_over, ReplyMode};
-use config::Version;
 use resp::{parse_integer, Args, Protocol, Reply};
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;
-
-/// The version that HELLO tells without `announce-server`. Clients use their cache (CLIENT TRACKING) only with a server of
-/// this version or later.
-const HELLO_VERSION: Version = Version([7, 4, 0]);
 
 /// Flags of commands that a client may send at any time.
 const ALWAYS: &[Flags] =
@@ -119,7 +114,8 @@ fn hello(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     reply.bulk(b"server");
     reply.bulk(cx.config.announce_server().name().as_bytes());
     reply.bulk(b"version");
-    reply.bulk(cx.config.announce_server().version().unwrap_or(HELLO_VERSION).to_string().as_bytes());
+    let announced = cx.config.announce_server();
+    reply.bulk(announced.version().unwrap_or(announced.redis_version()).to_string().as_bytes());
     reply.bulk(b"proto");
     reply.integer(if cx.session.protocol == Protocol::Resp3 { 3 } else { 2 });
     reply.bulk(b"id");

@@ -35,7 +35,7 @@ use crate::statistics::{Fullness, HotKeys, HubCounters, Latencies, SlotUses, Tot
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-/// The version of Redis whose behaviour this node has.
+/// The version of Redis whose behaviour this node has, as files and `-v` name it. Clients are told `announce-server`.
 pub const REDIS_VERSION: &str = "7.2.4";
 
 /// Facts that do not change while the process runs.

@@ -1,7 +1,7 @@
 //! The Lua state of a core. It is made for the core's first script, and SCRIPT FLUSH drops it unless it has functions.
 
 use crate::Engine;
-use config::Announcement;
+use config::Version;
 use script::Scripting;
 
 impl Engine {
@@ -50,8 +50,8 @@ impl Engine {
             let server = script::Server {
                 name: announced.name(),
                 redis_version: announced.redis_version().0,
-                // Both servers had the same versions up to the default.
-                valkey_version: announced.valkey_version().unwrap_or(Announcement::Default.redis_version()).0,
+                // Both servers had the same versions up to the fork.
+                valkey_version: announced.valkey_version().unwrap_or(Version::FORK).0,
             };
             let mut scripting = Box::new(Scripting::new(script::Setup { memory_limit, server }));
             // Otherwise all cores would draw the same numbers, and draw them again after SCRIPT FLUSH.
