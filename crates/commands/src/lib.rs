@@ -67,4 +67,4 @@ pub use state::{
     acl_log, core_ports, facts, functions, hand_over, health, passing, repeats, subscribers, tracking,
 };
 pub use state::{script_name, CoreChoice, ReplyMode, ScriptName, Scripts, Session, StreamErrors};
-pub use statistics::{LatencyEvent, LatencyEvents};
+pub use statistics::{LatencyEvent, LatencyEvents, Paused};

@@ -19,7 +19,10 @@ impl Engine {
             steps,
             |slot| !is_locked(slot) && !is_imported(facts.routing.as_deref(), slot),
             |db, slot, gone| {
-                facts.totals.expired += u64::from(matches!(gone, Gone::Key(_)));
+                match gone {
+                    Gone::Key(_) => facts.totals.expired += 1,
+                    Gone::Fields { fields, .. } => facts.totals.expired_fields += fields.len() as u64,
+                }
                 log.append_in(Changed::Slot(slot), db, |bytes| {
                     write_removal(bytes, removal, gone);
                     1

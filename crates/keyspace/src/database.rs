@@ -4,6 +4,7 @@
 //! pointer. Its counters let a walk pass it without a look at its tables.
 
 use crate::table::Table;
+use crate::volatile::{PartlyVolatile, Volatility};
 use slot::{Slot, SLOT_COUNT};
 use std::ops::{Index, IndexMut};
 
@@ -60,6 +61,8 @@ pub(crate) struct Database {
     pub groups: [usize; GROUPS],
     /// The same for the keys that will expire, whole or in part.
     pub volatile_groups: [usize; GROUPS],
+    /// The same for the keys whose parts will expire.
+    pub partly_groups: [PartlyVolatile; GROUPS],
     /// For each group, a time that is not behind the `next_expiry` of any of its tables.
     next_expiries: [u64; GROUPS],
     pub keys: usize,
@@ -73,6 +76,7 @@ impl Database {
             slots: Tables([const { None }; GROUPS]),
             groups: [0; GROUPS],
             volatile_groups: [0; GROUPS],
+            partly_groups: [PartlyVolatile::NONE; GROUPS],
             next_expiries: [u64::MAX; GROUPS],
             keys: 0,
             volatile: 0,
@@ -88,6 +92,8 @@ impl Database {
         self.volatile = self.volatile + table.volatile as usize - old.volatile as usize;
         let group = &mut self.volatile_groups[slot.index() / GROUP];
         *group = *group + table.volatile as usize - old.volatile as usize;
+        let group = &mut self.partly_groups[slot.index() / GROUP];
+        *group = *group + table.partly - old.partly;
         if table.volatile > 0 {
             self.expect_expiry(slot, table.next_expiry);
         }
@@ -100,12 +106,21 @@ impl Database {
         let volatile = (self.volatile_groups[group], other.volatile_groups[group]);
         std::mem::swap(&mut self.slots.0[group], &mut other.slots.0[group]);
         std::mem::swap(&mut self.next_expiries[group], &mut other.next_expiries[group]);
+        std::mem::swap(&mut self.partly_groups[group], &mut other.partly_groups[group]);
         (other.groups[group], self.groups[group]) = keys;
         (other.volatile_groups[group], self.volatile_groups[group]) = volatile;
         self.keys = self.keys + keys.1 - keys.0;
         other.keys = other.keys + keys.0 - keys.1;
         self.volatile = self.volatile + volatile.1 - volatile.0;
         other.volatile = other.volatile + volatile.0 - volatile.1;
+    }
+
+    /// Counts a key anew that has or had parts with an expiry.
+    #[inline(never)]
+    pub fn recount_parts(&mut self, slot: Slot, before: Volatility, after: Volatility) {
+        for counts in [&mut self.slots[slot.index()].partly, &mut self.partly_groups[slot.index() / GROUP]] {
+            *counts = *counts + after.counts() - before.counts();
+        }
     }
 
     /// Returns the first slot with keys whose number is at least `from`.

@@ -105,7 +105,7 @@ impl<T: Collection> Edit<'_, T> {
                 record.return_large(self.spot.keyspace.memory.of(self.spot.key.place.slot), large);
                 if self.changed {
                     let (db, slot) = (self.spot.db, self.spot.key.place.slot);
-                    self.spot.keyspace.changed(db, slot, record, record.is_volatile());
+                    self.spot.keyspace.changed(db, slot, record, record.volatility());
                     Stored::Changed
                 } else {
                     Stored::Unchanged
@@ -153,7 +153,7 @@ impl Edit<'_, Stream> {
     /// Stores a stream whose producers were changed [quietly](Edit::quietly), so that active expiry knows their time.
     pub fn store_producers(mut self) {
         if let (Stored::Unchanged, Some(record)) = (self.put_back(), self.spot.record) {
-            self.spot.keyspace.note_due(self.spot.db, self.spot.key.place.slot, record, record.is_volatile());
+            self.spot.keyspace.note_due(self.spot.db, self.spot.key.place.slot, record, record.volatility());
         }
     }
 

@@ -1,7 +1,7 @@
 //! One core's share of the keys.
 //!
 //! ```text
-//!     database -> group of slots -> Table (24 bytes) -> segments -> records
+//!     database -> group of slots -> Table (32 bytes) -> segments -> records
 //! ```
 //!
 //! 1. What is dropped at once (by FLUSHALL, with a slot, or as a huge value) is put aside as garbage (`garbage.rs`),
@@ -27,6 +27,7 @@ use crate::place::{hash, locate_in, Key, Place};
 use crate::record::{Boxed, Draft, Record, Unlinked};
 use crate::table::Table;
 use crate::value::{AccessClock, Form, NewValue, OwnedRecord, Progress, Replaced, ValueRef, INLINE_MAX};
+use crate::volatile::Volatility;
 use crate::watch::Watch;
 use datatypes::collection::Large;
 use datatypes::gather::IsSparse;
@@ -326,7 +327,7 @@ impl Keyspace {
         database.slots[at.slot.index()].insert(memory.of(at.slot), &|key| hash(seed, key), at.hash, new);
         database.groups[at.slot.index() / GROUP] += 1;
         database.keys += 1;
-        self.changed(db, at.slot, record, false);
+        self.changed(db, at.slot, record, Volatility::default());
         record
     }
 
@@ -340,11 +341,10 @@ impl Keyspace {
         self.link(db, at, new);
     }
 
-    /// Notes that a record was made or that its value has changed. `was_volatile` tells whether the record was counted
-    /// as volatile before.
+    /// Notes that a record was made or that its value has changed. `before` tells as what the key was counted.
     #[inline(always)]
-    pub(crate) fn changed(&mut self, db: u16, slot: Slot, record: Record, was_volatile: bool) {
-        self.note_due(db, slot, record, was_volatile);
+    pub(crate) fn changed(&mut self, db: u16, slot: Slot, record: Record, before: Volatility) {
+        self.note_due(db, slot, record, before);
         self.touched(db, slot, record, false);
         if self.memory.grown > self.biggest.bound() {
             self.note_big(db, slot, record);
@@ -412,7 +412,7 @@ impl Keyspace {
 
     /// Overwrites the value of a key. Nothing of `draft` may lie in `old`.
     pub(crate) fn replace_record(&mut self, db: u16, at: Place, old: Record, draft: Draft<'_>) {
-        let was_volatile = old.is_volatile();
+        let before = old.volatility();
         if self.pins.has(db, at, old) {
             self.keep_pinned(db, at, old);
         }
@@ -423,17 +423,21 @@ impl Keyspace {
         if record != old {
             self.database(db).slots[at.slot.index()].repoint(at.hash, old, record);
         }
-        self.changed(db, at.slot, record, was_volatile);
+        self.changed(db, at.slot, record, before);
         self.note_stored(db, at, Some(record));
     }
 
     /// Counts a record as volatile if something of it expires, and else no longer.
     #[inline(always)]
-    pub(crate) fn note_due(&mut self, db: u16, slot: Slot, record: Record, was_volatile: bool) {
-        let due = record.due();
-        if was_volatile || due.is_some() {
-            record.set_volatile(due.is_some());
-            self.note_expiry(db, slot, was_volatile, due);
+    pub(crate) fn note_due(&mut self, db: u16, slot: Slot, record: Record, before: Volatility) {
+        let of_parts = record.due_of_parts();
+        let due = record.due_with(of_parts);
+        if before.is_volatile() || due.is_some() {
+            record.set_parts_expire(of_parts.is_some());
+            self.note_expiry(db, slot, before.is_volatile(), due);
+            if before.parts || of_parts.is_some() {
+                self.database(db).recount_parts(slot, before, record.volatility());
+            }
             if record.expiry().is_some() {
                 self.eviction_sample.search.note_victim();
             }
@@ -469,7 +473,7 @@ impl Keyspace {
             (None, None) => {}
             (Some(_), Some(to)) => {
                 record.set_expiry(to);
-                self.changed(db, at.slot, record, true);
+                self.changed(db, at.slot, record, record.volatility());
             }
             _ => {
                 // With an expiry, or without, the record has another size. So it is made anew with the same value.
@@ -520,10 +524,10 @@ impl Keyspace {
                 buffer.resize(len, 0);
                 buffer[offset..end].copy_from_slice(bytes);
             });
-            self.changed(db, key.place.slot, record, record.is_volatile());
+            self.changed(db, key.place.slot, record, record.volatility());
         } else if end <= old {
             record.overwrite(offset, bytes);
-            self.changed(db, key.place.slot, record, record.is_volatile());
+            self.changed(db, key.place.slot, record, record.volatility());
         } else {
             // A value that leaves its record gets room to grow; one that stays inline gets none. Zeros from the system
             // cost nothing before they are touched, so a far offset causes no pause. A new value has not shown that it grows.
@@ -578,8 +582,12 @@ impl Keyspace {
     /// Removes a record from its table.
     fn unlink(&mut self, db: u16, at: Place, record: Record) -> Unlinked {
         self.touched(db, at.slot, record, true);
-        if record.is_volatile() {
+        let before = record.volatility();
+        if before.is_volatile() {
             self.note_expiry(db, at.slot, true, None);
+        }
+        if before.parts {
+            self.database(db).recount_parts(at.slot, before, Volatility::default());
         }
         let Keyspace { memory, databases, garbage, .. } = self;
         let database = databases[usize::from(db)].as_mut().expect("the record was found in it");

@@ -38,6 +38,7 @@ mod tests;
 mod twin;
 mod value;
 mod view;
+mod volatile;
 mod watch;
 
 pub use adaptive::{Misses, SIZES};
@@ -68,3 +69,4 @@ pub use value::{
     ValueType, INLINE_MAX,
 };
 pub use view::{Access, Expired, ExpiryChange, Touch, View};
+pub use volatile::PartlyVolatile;

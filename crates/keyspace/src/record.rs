@@ -3,7 +3,7 @@
 //! ```text
 //!     inline   | head | clock 3 | [expiry 8] | key length | value length | key | value |
 //!     boxed    | head | clock 3 | hits 4     | pointer 8  | [expiry 8]   | key length | key |
-//!     head     type 3 bits | volatile | has an expiry | form 2 bits | boxed     lengths are LEB128
+//!     head     type 3 bits | parts expire | has an expiry | form 2 bits | boxed     lengths are LEB128
 //! ```
 //!
 //! The boxed value of a string is an `Arc<Vec<u8>>`. The boxed value of a collection is the `Box` in the [`Large`] of
@@ -13,8 +13,8 @@
 //!    only lasting one, and none leaves this crate. Keys and values are read through an [`Entry`], which is a borrow.
 //! 2. Only an [`Unlinked`] record can be freed, once. Only that, [`Record::replace`] and [`Record::take_value`] let go of a
 //!    boxed value. [`Record::lend`] leaves a null pointer in the record, which all of them take for no value.
-//! 3. A record is volatile if its table counts its key among those that will expire, whole or in part. The keyspace
-//!    sets the bit by [`Record::due`]. The bit can still be read while the value is lent.
+//! 3. The head tells as what the table counts the key ([`Record::volatility`]), also while the value is lent. The keyspace
+//!    sets the bit for parts by [`Record::due_of_parts`].
 //!
 //! Not here: where blocks come from (`memory.rs`), and how records are found (`table.rs`).
 
@@ -23,6 +23,7 @@
 use crate::entry::Entry;
 use crate::memory::{Memory, MAX_SLAB};
 use crate::value::{AccessClock, Form, NewValue, OwnedValue, StrRef, ValueRef, INLINE_MAX};
+use crate::volatile::Volatility;
 use datatypes::collection::{Large, Parts, ValueType};
 use datatypes::extension::ExtensionRef;
 use datatypes::footprint::{allocated, of_vector};
@@ -48,7 +49,7 @@ pub(crate) struct Unlinked(Record);
 
 const TYPE: u8 = 0x07;
 const _: () = assert!(ValueType::ALL.len() <= TYPE as usize + 1, "a further type is an `Extension`");
-const VOLATILE: u8 = 1 << 3;
+const PARTS_EXPIRE: u8 = 1 << 3;
 const EXPIRES: u8 = 1 << 4;
 const FORM: u32 = 5;
 const BOXED: u8 = 1 << 7;
@@ -447,31 +448,46 @@ impl Record {
     /// that it holds, or a message that its stream remembers.
     #[inline]
     pub(crate) fn due(self) -> Option<u64> {
-        let expiry = self.expiry();
-        if !matches!(self.value_type(), ValueType::Hash | ValueType::Stream) {
-            return expiry;
-        }
-        let of_part = match self.entry().value() {
-            ValueRef::Hash(hash) => hash.next_expiry(),
-            ValueRef::Stream(stream) => stream.producers().and_then(|producers| producers.next_expiry()),
-            _ => unreachable!("by its type"),
-        };
-        match (expiry, of_part) {
+        self.due_with(self.due_of_parts())
+    }
+
+    /// Returns the earlier one of the key's expiry and that of its parts.
+    #[inline]
+    pub(crate) fn due_with(self, of_parts: Option<u64>) -> Option<u64> {
+        match (self.expiry(), of_parts) {
             (Some(key), Some(part)) => Some(key.min(part)),
             (key, part) => key.or(part),
         }
     }
 
-    /// Returns whether the key is counted as one that will expire.
+    /// Returns the time at which a field or a message expires next.
     #[inline]
-    pub(crate) fn is_volatile(self) -> bool {
-        self.head() & VOLATILE != 0
+    pub(crate) fn due_of_parts(self) -> Option<u64> {
+        if !matches!(self.value_type(), ValueType::Hash | ValueType::Stream) {
+            return None;
+        }
+        match self.entry().value() {
+            ValueRef::Hash(hash) => hash.next_expiry(),
+            ValueRef::Stream(stream) => stream.producers().and_then(|producers| producers.next_expiry()),
+            _ => unreachable!("by its type"),
+        }
     }
 
-    /// Notes whether the key is counted as one that will expire.
+    /// Returns as what the key is counted.
     #[inline]
-    pub(crate) fn set_volatile(self, volatile: bool) {
-        let head = self.head() & !VOLATILE | if volatile { VOLATILE } else { 0 };
+    pub(crate) fn volatility(self) -> Volatility {
+        let head = self.head();
+        Volatility {
+            key: head & EXPIRES != 0,
+            parts: head & PARTS_EXPIRE != 0,
+            is_hash: head & TYPE == ValueType::Hash as u8,
+        }
+    }
+
+    /// Notes whether the key is counted as one whose parts will expire.
+    #[inline]
+    pub(crate) fn set_parts_expire(self, expire: bool) {
+        let head = self.head() & !PARTS_EXPIRE | if expire { PARTS_EXPIRE } else { 0 };
         // SAFETY: the head of a live record.
         unsafe { self.0.as_ptr().write(head) };
     }

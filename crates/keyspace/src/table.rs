@@ -26,6 +26,7 @@ use crate::keyspace::Moves;
 use crate::memory::{Memory, GRANULE, MAX_SLAB};
 use crate::place::are_equal;
 use crate::record::{Record, Unlinked};
+use crate::volatile::PartlyVolatile;
 use segment::{granules_for, limit_of, tag_of, Segment, MOST_GRANULES};
 use std::ptr::NonNull;
 
@@ -181,6 +182,8 @@ pub(crate) struct Table {
     pub keys: u32,
     /// How many keys have an expiry, or fields with an expiry.
     pub volatile: u32,
+    /// The counts of keys whose parts have an expiry.
+    pub partly: PartlyVolatile,
     /// No key or field expires before this time, in unix ms. It has no meaning while none has an expiry.
     pub next_expiry: u64,
 }
@@ -197,7 +200,8 @@ const GATHERED_IN_A_STEP: usize = 16;
 pub(crate) type Rehash<'a> = &'a dyn Fn(&[u8]) -> u64;
 
 impl Table {
-    pub const EMPTY: Table = Table { root: 0, keys: 0, volatile: 0, next_expiry: 0 };
+    pub const EMPTY: Table =
+        Table { root: 0, keys: 0, volatile: 0, partly: PartlyVolatile::NONE, next_expiry: 0 };
 
     #[inline]
     fn segment(&self, hash: u64) -> Option<Segment> {

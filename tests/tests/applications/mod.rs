@@ -4,6 +4,7 @@ mod announcing;
 mod clients;
 mod core_ports;
 mod examples;
+mod info_fields;
 mod messages;
 mod one_address;
 mod programs;

@@ -69,7 +69,13 @@ fn a_rewritten_aof_has_what_was_made_of_keys_that_have_expired_since() {
         for (case, (_, writes)) in CASES.iter().enumerate() {
             run(&mut client, &format!("{writes};PERSIST @d"), case, expiry_ms);
         }
-        let is_gone = || client.call(&["INFO", "keyspace"]).text().contains("expires=0,").then_some(());
+        let is_gone = || {
+            client
+                .call(&["INFO", "keyspace"])
+                .text()
+                .contains("expires=0,avg_ttl=0,keys_with_volatile_items=0")
+                .then_some(())
+        };
         wait::until(DEADLINE, is_gone).expect("the sources expire");
         client.call(&["CONFIG", "SET", "rdb-key-save-delay", "0"]).ok();
         await_rewrites(&mut client, 0);

@@ -1,7 +1,7 @@
 //! The counters and sizes of one core, as INFO and MEMORY add them up.
 
 use crate::framework::{Gathered, Visit};
-use crate::statistics::CoreRow;
+use crate::statistics::{CoreRow, DatabaseRow};
 
 /// Adds the counters of one core. Keys are counted only in `slice`, if there is one, as DBSIZE does at the port of a core.
 pub(crate) fn add_core(visit: &mut Visit<'_>, slice: Option<u8>, gathered: &mut Gathered) {
@@ -41,19 +41,21 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, slice: Option<u8>, gathered: &mut 
     gathered.totals.by_core.sort_by_key(|row| row.core);
 }
 
-/// Returns the number of keys of a database, the number of keys with an expiry, and an estimate of the sum of their
-/// remaining times in milliseconds. Adds to `stale` how many keys with an expiry it has looked at, and how many of them
+/// Returns the figures of a database. Adds to `stale` how many keys with an expiry it has looked at, and how many of them
 /// have expired.
-fn database(visit: &Visit<'_>, db: u16, slice: Option<u8>, stale: &mut (u64, u64)) -> (u64, u64, u64) {
+fn database(visit: &Visit<'_>, db: u16, slice: Option<u8>, stale: &mut (u64, u64)) -> DatabaseRow {
     /// The average is that of a sample, as in Redis.
     const SAMPLE: usize = 64;
     let (keys, volatile) = match slice {
         Some(slice) => visit.keyspace.count_slice(db, slice),
         None => (visit.keyspace.len(db), visit.keyspace.volatile_len(db)),
     };
-    let (keys, volatile) = (keys as u64, volatile as u64);
-    if volatile == 0 {
-        return (keys, 0, 0);
+    let partly = visit.keyspace.count_partly_volatile(db, slice);
+    let expires = volatile as u64 - u64::from(partly.lasting);
+    let row =
+        DatabaseRow { keys: keys as u64, expires, remaining_ms: 0, volatile_hashes: partly.hashes.into() };
+    if expires == 0 {
+        return row;
     }
     let now_ms = visit.now.unix_ms();
     let (mut seen, mut remaining) = (0_u64, 0_u64);
@@ -65,5 +67,5 @@ fn database(visit: &Visit<'_>, db: u16, slice: Option<u8>, stale: &mut (u64, u64
         }
     });
     stale.0 += seen;
-    (keys, volatile, remaining.checked_div(seen).unwrap_or(0).saturating_mul(volatile))
+    DatabaseRow { remaining_ms: remaining.checked_div(seen).unwrap_or(0).saturating_mul(expires), ..row }
 }

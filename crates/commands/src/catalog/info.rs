@@ -274,6 +274,10 @@ fn clients(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("clients_in_timeout_table", totals.timed_clients);
     report.field("total_blocking_keys", totals.blocking_keys);
     report.field("total_blocking_keys_on_nokey", totals.blocking_keys_on_deletion);
+    let (reason, actions, left_ms) = totals.pause.fields();
+    report.field("paused_reason", reason);
+    report.field("paused_actions", actions);
+    report.field("paused_timeout_milliseconds", left_ms);
     report.field("paused_clients", totals.paused_clients);
     report.field("relayed_clients", cx.facts.node.hand_over.relayed());
 }
@@ -455,6 +459,7 @@ fn stats(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("sync_partial_ok", counters.partial_syncs.get());
     report.field("sync_partial_err", counters.refused_partial_syncs.get());
     report.field("expired_keys", totals.expired);
+    report.field("expired_fields", totals.expired_fields);
     let (seen, stale) = totals.stale;
     report.field("expired_stale_perc", Value::two_digits(100.0 * ratio(stale, seen)));
     report.field("expired_time_cap_reached_count", totals.expire_limited);
@@ -706,10 +711,15 @@ fn cluster(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
 
 fn keyspace_section(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
     report.section("Keyspace");
-    for (db, (keys, volatile, remaining_ms)) in totals.databases.iter().enumerate() {
-        if *keys > 0 {
-            let average = if *volatile == 0 { 0 } else { remaining_ms / volatile };
-            let columns = [("keys", *keys), ("expires", *volatile), ("avg_ttl", average)];
+    for (db, row) in totals.databases.iter().enumerate() {
+        if row.keys > 0 {
+            // redis_exporter ignores a line with more than four columns, so there is no room for Redis's `subexpiry`.
+            let columns = [
+                ("keys", row.keys),
+                ("expires", row.expires),
+                ("avg_ttl", row.remaining_ms.checked_div(row.expires).unwrap_or(0)),
+                ("keys_with_volatile_items", row.volatile_hashes),
+            ];
             report.row("db", db, columns.map(|(name, number)| (name, number.into())));
         }
     }

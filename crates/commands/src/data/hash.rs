@@ -158,8 +158,21 @@ fn remove_expired(hash: &mut Edit<Hash>, field: &[u8], now_ms: u64) -> bool {
     is_overdue
 }
 
+/// Returns how many fields are stored, if some of them have expired.
+#[inline]
+fn len_if_overdue(hash: &Hash, now_ms: u64) -> Option<usize> {
+    hash.as_ref().next_expiry().is_some_and(|at| at < now_ms).then(|| hash.as_ref().len())
+}
+
+/// Returns how many of the `new` fields have replaced expired ones, since [`len_if_overdue`] has told what was `stored`.
+#[inline]
+fn replaced_expired(hash: &Hash, stored: Option<usize>, new: usize) -> u64 {
+    stored.map_or(0, |stored| (stored + new).saturating_sub(hash.as_ref().len()) as u64)
+}
+
 /// Notes and logs the removal of an expired field, and then logs the command as it was sent.
 fn log_expired_field(cx: &mut Exec, args: Args, field: &[u8]) {
+    cx.facts.totals.expired_fields += 1;
     cx.happened(cx.key(args, 1), Event::HEXPIRED);
     cx.log(&[b"HDEL", args.get(1), field]);
     let command: Vec<&[u8]> = args.iter().collect();
@@ -199,7 +212,7 @@ fn set_all(cx: &mut Exec, args: Args, name: &'static str) -> Result<i64, Command
     }
     let (key, now, limits) = (cx.key(args, 1), field_time(cx), &cx.limits.hash);
     let mut hash = cx.keys.edit::<Hash>(&key)?;
-    let mut new = 0;
+    let (mut new, stored) = (0, len_if_overdue(&hash, now));
     {
         let hash = &mut *hash;
         hash.prepare_for((2..args.len()).map(|i| args.get(i)), limits);
@@ -207,6 +220,7 @@ fn set_all(cx: &mut Exec, args: Args, name: &'static str) -> Result<i64, Command
             new += i64::from(hash.set(args.get(i), args.get(i + 1), SetExpiry::End, now, limits));
         }
     }
+    cx.facts.totals.expired_fields += replaced_expired(&hash, stored, new as usize);
     drop(hash);
     cx.changed(key, Event::HSET, (args.len() as u64 - 2) / 2);
     Ok(new)

@@ -13,6 +13,19 @@ pub struct CommandCounters {
     pub ns: u64,
 }
 
+/// The figures of one database.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DatabaseRow {
+    /// All keys.
+    pub keys: u64,
+    /// Keys with an expiry.
+    pub expires: u64,
+    /// An estimate of the sum of their remaining times.
+    pub remaining_ms: u64,
+    /// Hashes that have a field with an expiry.
+    pub volatile_hashes: u64,
+}
+
 /// The figures of one core, as INFO shows them.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct CoreRow {
@@ -98,6 +111,8 @@ pub struct Totals {
     pub misses: u64,
     /// Keys that expired.
     pub expired: u64,
+    /// Fields of hashes that expired.
+    pub expired_fields: u64,
     /// Keys with an expiry that INFO has looked at, and how many of them had expired and were still there.
     pub stale: (u64, u64),
     /// The estimate of misses with other amounts of memory.
@@ -124,6 +139,8 @@ pub struct Totals {
     pub dirty: u64,
     /// Clients whose commands wait for CLIENT PAUSE.
     pub paused_clients: u64,
+    /// The pause in force. Only the sum of a tour has it, from the core that answers.
+    pub pause: super::Paused,
     /// Clients that wait for a key, for replicas, or for the end of a pause.
     pub blocked_clients: u64,
     /// How many of the blocked clients have a timeout.
@@ -153,9 +170,8 @@ pub struct Totals {
     pub script_memory: u64,
     /// Bytes that Lua uses on cores that have functions and no scripts.
     pub function_memory: u64,
-    /// For each database: the number of keys, the number of keys with an expiry, and the sum of their remaining
-    /// times in milliseconds.
-    pub databases: Vec<(u64, u64, u64)>,
+    /// The figures of each database.
+    pub databases: Vec<DatabaseRow>,
     /// Counters of each command, in the order of the table.
     pub by_command: Vec<CommandCounters>,
     /// Figures of each core, in order. Only INFO fills this list: its visit of a core adds the core's row.
@@ -222,6 +238,7 @@ impl Totals {
         self.hits += other.hits;
         self.misses += other.misses;
         self.expired += other.expired;
+        self.expired_fields += other.expired_fields;
         self.stale = (self.stale.0 + other.stale.0, self.stale.1 + other.stale.1);
         self.expected_misses.add(&other.expected_misses);
         self.evicted += other.evicted;
@@ -252,7 +269,10 @@ impl Totals {
         self.script_memory += other.script_memory;
         self.function_memory += other.function_memory;
         add_each(&mut self.databases, &other.databases, |a, b| {
-            *a = (a.0 + b.0, a.1 + b.1, a.2.saturating_add(b.2))
+            a.keys += b.keys;
+            a.expires += b.expires;
+            a.remaining_ms = a.remaining_ms.saturating_add(b.remaining_ms);
+            a.volatile_hashes += b.volatile_hashes;
         });
         add_each(&mut self.by_command, &other.by_command, |a, b| {
             a.calls += b.calls;

@@ -96,8 +96,8 @@ fn counters_of_all_cores_are_added() {
     is("cmdstat_get", "calls=8,usec=13,usec_per_call=1.62,rejected_calls=0,failed_calls=2");
     is("errorstat_ERR", "count=6");
     is("errorstat_A_B_", "count=2");
-    is("db0", "keys=6,expires=6,avg_ttl=60000");
-    is("db3", "keys=1,expires=0,avg_ttl=0");
+    is("db0", "keys=6,expires=6,avg_ttl=60000,keys_with_volatile_items=0");
+    is("db3", "keys=1,expires=0,avg_ttl=0,keys_with_volatile_items=0");
     is("master_replid", &"0".repeat(40));
     assert!(all.iter().all(|(name, _)| name != "db1" && name != "cmdstat_set"));
 
@@ -109,7 +109,7 @@ fn counters_of_all_cores_are_added() {
     assert_eq!(value("connected_clients"), Some("4"), "they are still there");
     assert_eq!(value("cmdstat_get"), None);
     assert_eq!(value("errorstat_ERR"), None);
-    assert_eq!(value("db0"), Some("keys=6,expires=6,avg_ttl=60000"));
+    assert_eq!(value("db0"), Some("keys=6,expires=6,avg_ttl=60000,keys_with_volatile_items=0"));
 }
 
 #[test]

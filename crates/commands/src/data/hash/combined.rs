@@ -14,7 +14,10 @@
 
 use super::expire::{find_fields, log_persisted, only_fields, read_fields, time};
 use super::usual_order::{with_fields_last, OF_GET, OF_SET};
-use super::{field_time, log_expiry, log_fields, remove_expired, write_or_null, Outcome};
+use super::{
+    field_time, len_if_overdue, log_expiry, log_fields, remove_expired, replaced_expired, write_or_null,
+    Outcome,
+};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::hash::{Hash, HashRef, SetExpiry};
@@ -77,7 +80,10 @@ pub(super) fn hgetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let is_gone = hash.is_empty();
     drop(hash);
     match new_expiry {
-        NewExpiry::At(at_ms) if at_ms <= now => log_removed(cx, key, &changed, is_gone),
+        NewExpiry::At(at_ms) if at_ms <= now => {
+            cx.facts.totals.expired_fields += changed.len() as u64;
+            log_removed(cx, key, &changed, is_gone);
+        }
         NewExpiry::At(at_ms) => {
             cx.changed(key, Event::HEXPIRE, changed.len() as u64);
             if !changed.is_empty() {
@@ -132,6 +138,7 @@ pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             if !gone.is_empty() {
                 cx.happened(key, Event::HSET);
             }
+            cx.facts.totals.expired_fields += pairs.len() as u64 / 2;
             log_removed(cx, key, &gone, is_gone);
             return Ok(());
         }
@@ -141,14 +148,16 @@ pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         NewExpiry::Keep => SetExpiry::Keep,
         NewExpiry::NotGiven | NewExpiry::Persist => SetExpiry::End,
     };
+    let (mut new, stored) = (0, len_if_overdue(&hash, now));
     let mut expired: Vec<&[u8]> = Vec::new();
     hash.prepare_for((0..pairs.len()).map(|i| pairs.get(i)), limits);
     for i in (0..pairs.len()).step_by(2) {
         if expiry == SetExpiry::Keep && remove_expired(&mut hash, pairs.get(i), now) {
             expired.push(pairs.get(i));
         }
-        hash.set(pairs.get(i), pairs.get(i + 1), expiry, now, limits);
+        new += usize::from(hash.set(pairs.get(i), pairs.get(i + 1), expiry, now, limits));
     }
+    cx.facts.totals.expired_fields += replaced_expired(&hash, stored, new);
     let has_kept = expiry == SetExpiry::Keep
         && fields().any(|field| hash.as_ref().expiry(field, now).flatten().is_some());
     drop(hash);

@@ -82,6 +82,7 @@ fn set_expiry(
     let is_gone = hash.is_empty();
     drop(hash);
     cx.changed(key, Event::HEXPIRE, set.len() as u64);
+    cx.facts.totals.expired_fields += gone.len() as u64;
     cx.shrunk(key, Event::HDEL, gone.len() as u64, is_gone);
     if !set.is_empty() {
         log_expiry(cx, key.bytes, at_ms, &set);

@@ -308,6 +308,7 @@ impl Core {
         if !matches!(purpose, Purpose::Script) {
             self.tours.handle_end();
         }
+        gathered.totals.pause = self.pause_in_force();
         let kills_links = !gathered.killed_links.is_empty();
         if kills_links {
             // This core asks the hub next. A message from another core could come behind that question.

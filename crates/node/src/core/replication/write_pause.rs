@@ -16,6 +16,7 @@ use crate::control::{HeldBy, ToCluster, ToReplication, WritesHeld};
 use crate::core::Core;
 use crate::message::Message;
 use crate::wait::Event;
+use commands::Paused;
 use slot::SlotSet;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -95,6 +96,21 @@ impl Holds {
 }
 
 impl Core {
+    /// Returns the pause that INFO shows. Back-pressure is no pause.
+    pub(crate) fn pause_in_force(&self) -> Paused {
+        let (gates, now_ms) = (self.engine.gates(), self.engine.now().unix_ms());
+        if gates.pause.until_ms > now_ms {
+            Paused::ByClient { left_ms: gates.pause.until_ms - now_ms, writes_only: gates.pause.writes_only }
+        } else if self.roles.holds.are_in_force() {
+            let stop = self.facts().node.stop.left_ms(now_ms);
+            stop.map_or(Paused::ForFailover, |left_ms| Paused::ForShutdown { left_ms })
+        } else if gates.slots_held {
+            Paused::ForMigration
+        } else {
+            Paused::No
+        }
+    }
+
     /// Begins the hold of the demand with this number. Without a number, ends the hold.
     pub(crate) fn set_hold(&mut self, by: HeldBy, demand: Option<u64>) {
         if let (HeldBy::Cluster, Some(version), false) = (by, demand, self.roles.holds.is_of_cluster()) {
