@@ -665,9 +665,16 @@ impl Config {
 
     /// Bytes that all clients together may take; 0 is no limit.
     pub fn maxmemory_clients(&self) -> u64 {
-        match self.value(Id::MaxmemoryClients) {
+        /// As in Valkey, a lower limit counts as this one. It would also close the client that comes to correct it.
+        const LEAST: u64 = 128 << 10;
+        let bytes = match self.value(Id::MaxmemoryClients) {
             Value::Percent(percent) => (u128::from(self.maxmemory()) * u128::from(*percent) / 100) as u64,
             _ => self.number(Id::MaxmemoryClients) as u64,
+        };
+        if bytes == 0 {
+            0
+        } else {
+            bytes.max(LEAST)
         }
     }
 

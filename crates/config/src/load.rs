@@ -138,6 +138,8 @@ pub fn from_command_line<A: AsRef<[u8]>>(args: &[A], sources: &mut dyn Sources) 
         text.extend(read(sources.read_stdin(), b"-")?);
     }
     text.push(b'\n');
+    let named = lines::split(&options).filter_map(|line| Id::find(arguments::split(line)?.first()?));
+    Arc::make_mut(&mut loader.config.included).options = named.collect();
     text.extend(options);
 
     loader.load(&text, sources)?;

@@ -142,6 +142,11 @@ impl Config {
         }
     }
 
+    /// Returns whether the command line has set a directive.
+    pub fn is_on_command_line(&self, id: Id) -> bool {
+        self.included.options.contains(&id)
+    }
+
     /// Returns the text with which CONFIG SET gives another node the same value.
     pub fn text_to_set(&self, id: Id) -> Vec<u8> {
         self.requested(id).show(id.directive())

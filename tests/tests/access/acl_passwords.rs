@@ -209,6 +209,18 @@ fn requirepass_holds_in_a_cluster_that_shares_default_without_a_password() {
 }
 
 #[test]
+fn a_user_on_the_command_line_of_one_node_lets_an_operator_unlock_all() {
+    let [a, b] = [(); 2].map(|()| node().start());
+    join_halves(&a, &b);
+    say(&mut a.client(), "ACL SETUSER default off").ok();
+    await_true("the slip spreads", || !admits(&b, "default", "pw"));
+    let a = a.crash().with("user rescue on >pw", "+@all").start_again();
+    say(&mut client_of(&a, "rescue"), "ACL SETUSER default on >pw").ok();
+    await_true("the correction spreads", || has_new_password(&b, "default"));
+    assert!(!admits(&b, "rescue", "pw"));
+}
+
+#[test]
 fn config_rewrite_leaves_users_and_secrets_in_their_included_file() {
     let file = File::with("requirepass old\nuser app on >old\n");
     let server = Setup::subject(1).with("include", file.name()).in_config_file().start();

@@ -62,13 +62,13 @@ fn await_version(servers: &[&Server], name: &str, version: Option<i64>) {
 
 #[test]
 fn a_directive_reaches_nodes_that_run_that_were_down_and_that_join_later() {
-    let [a, b] = two_shards(&node().with("timeout", "500"));
+    let [a, b] = two_shards(&node().with("timeout", "500").in_config_file());
     let b = b.crash();
     let limits = "normal 0 0 0 slave 1 2 3 pubsub 33554432 8388608 60";
     let set = ["CONFIG", "SET", "timeout", "700", "save", "", "client-output-buffer-limit", "replica 1 2 3"];
     a.client().call(&set).ok();
     say(&mut a.client(), "CONFIG SET masterauth pw availability-zone z replica-priority 7").ok();
-    let (b, c) = (b.start_again(), node().with("save", "900 1").start());
+    let (b, c) = (b.start_again(), node().with("save", "900 1").in_config_file().start());
     // What a node has set before it joins stays its own, or gives way.
     say(&mut c.client(), "CONFIG SET timeout 900 slowlog-max-len 5").ok();
     join(&c, &b);
@@ -91,6 +91,39 @@ fn a_directive_reaches_nodes_that_run_that_were_down_and_that_join_later() {
     let a = a.crash();
     fs::write(a.dir().join("nodes.conf.settings"), "ringslot-settings 1\n").expect("written");
     assert!(a.refusal().contains("The cluster's settings cannot be read from nodes.conf.settings"));
+}
+
+#[test]
+fn the_command_line_of_one_node_lets_an_operator_unlock_all() {
+    const LIMIT: &str = "client-output-buffer-limit";
+    let [a, b] = two_shards(&node());
+    let usual = get(&a, LIMIT);
+    let is_locked = |server: &Server| server.client().try_call(&["CONFIG", "GET", LIMIT]).is_err();
+    // The limit may cut off this very reply.
+    drop(a.client().try_call(&["CONFIG", "SET", LIMIT, "normal 1 1 0"]));
+    wait::until(PATIENCE, || (is_locked(&a) && is_locked(&b)).then_some(())).expect("the limit spreads");
+
+    // One node has the value in its file, and a new one gets it by the bus.
+    let a = a.crash().with(LIMIT, "normal 0 0 0").start_again();
+    let new = node().with(LIMIT, "normal 1gb 0 0").start();
+    join(&new, &a);
+    for server in [&a, &new] {
+        server.await_log("on this node, as the command line says");
+        assert!(!is_locked(server));
+    }
+    assert!(is_locked(&b), "an option does not spread");
+    a.client().call(&["CONFIG", "SET", LIMIT, "normal 0 0 0"]).ok();
+    wait::until(PATIENCE, || (!is_locked(&b)).then_some(())).expect("the correction spreads");
+    await_value(&[&a, &b, &new], LIMIT, &usual);
+}
+
+#[test]
+fn a_tiny_limit_for_all_clients_leaves_room_for_its_correction() {
+    let server = node().start();
+    for value in ["10", "10%"] {
+        server.client().call(&["CONFIG", "SET", "maxmemory-clients", value]).ok();
+        assert_eq!(get(&server, "maxmemory-clients"), value);
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! `config-cluster`: the ledger of directives and libraries, its file, and its way to the other nodes.
 //!
 //! ```text
-//!     start:           the configuration --> the stored ledger on top
+//!     start:           the configuration --> the stored ledger on top --> the command line on top
 //!     CONFIG SET:      ledger --> the other nodes, the ledger's file --> all cores --> +OK
 //!     FUNCTION LOAD:   the libraries --> ledger --> the other nodes, the ledger's file --> the reply
 //!     another node:    ledger --> all cores, or as commands on a primary (`libraries.rs`); the file within a second
@@ -9,6 +9,8 @@
 //!
 //! 1. A node that is alone shares nothing, and forgets the ledger that it has. So a node that joins never overrides a cluster.
 //! 2. A directive that this node cannot follow keeps its value here. The log says so, and it is tried again.
+//! 3. The command line holds against the entries from before the node's start, and makes no entry. So an operator can reach one node
+//!    of a cluster that a value has locked, and correct the value there.
 
 mod libraries;
 
@@ -53,14 +55,26 @@ fn value_of(entry: &Entry) -> &[u8] {
     entry.words().and_then(<[_]>::first).map_or(&[], Vec::as_slice)
 }
 
+/// Tells the log if the command line has another value than an entry (rule 3).
+fn note_override(config: &Config, id: Id, entry: &Entry) {
+    let own = config.text_to_set(id);
+    if own != value_of(entry) {
+        let (name, own, shared) = (id.name(), own.escape_ascii(), value_of(entry).escape_ascii());
+        tracing::warn!("'{name}' is '{own}' on this node, as the command line says. The cluster has '{shared}': CONFIG SET changes all nodes");
+    }
+}
+
 /// Lays the stored directives of the cluster over a configuration. Fails if their file cannot be read.
 pub fn lay_over(config: &mut Config) -> Result<(), String> {
     if !config.config_cluster() {
         return Ok(());
     }
-    for entry in
-        LedgerDriver::load(config, Book::Settings)?.0.entries().filter(|entry| directive_of(entry).is_some())
-    {
+    for entry in LedgerDriver::load(config, Book::Settings)?.0.entries() {
+        let Some(id) = directive_of(entry) else { continue };
+        if config.is_on_command_line(id) {
+            note_override(config, id, entry);
+            continue;
+        }
         // The running node tries again, and tells why it fails.
         if config
             .set(&[(entry.name(), value_of(entry))], SetContext::default())
@@ -81,7 +95,11 @@ impl SharedSettings {
         let stored =
             config.config_cluster().then(|| LedgerDriver::load(config, Book::Settings)).transpose()?;
         Ok(stored.map(|(ledger, driver)| SharedSettings {
-            pending: ledger.entries().filter_map(|entry| directive_of(entry)).collect(),
+            pending: ledger
+                .entries()
+                .filter_map(|entry| directive_of(entry))
+                .filter(|id| !config.is_on_command_line(*id))
+                .collect(),
             exchange: Exchange::new(ledger),
             driver,
             membership: None,
@@ -139,7 +157,12 @@ impl Admin {
             Err(damage) => return shared.driver.ignore(from, damage),
         };
         for entry in &changes {
-            shared.pending.extend(directive_of(entry));
+            match directive_of(entry) {
+                Some(id) if self.config.is_on_command_line(id) && entry.stamp() < self.facts.started_ms => {
+                    note_override(&self.config, id, entry)
+                }
+                id => shared.pending.extend(id),
+            }
             match directive_of(entry).is_some() || entry.kind() == libraries::LIBRARY {
                 true => tracing::info!(
                     "Node {from} has sent a change of the {} '{}'",
