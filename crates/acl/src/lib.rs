@@ -17,6 +17,7 @@ mod catalog;
 mod check;
 mod error;
 mod file;
+pub mod lockdown;
 mod password;
 mod reload;
 mod renames;

@@ -38,6 +38,7 @@ pub struct Users {
     free: Vec<usize>,
     by_name: BTreeMap<Arc<[u8]>, UserId>,
     version: u64,
+    lockdowns: u64,
 }
 
 impl Default for Users {
@@ -48,6 +49,7 @@ impl Default for Users {
             free: Vec::new(),
             by_name: BTreeMap::from([(DEFAULT.into(), UserId::DEFAULT)]),
             version: 0,
+            lockdowns: 0,
         }
     }
 }
@@ -62,6 +64,16 @@ impl Users {
     /// Returns a number that grows with each change.
     pub fn version(&self) -> u64 {
         self.version
+    }
+
+    /// Returns how often the node was [locked down](crate::lockdown). Each time, the clients of `default` have to be closed.
+    pub fn lockdowns(&self) -> u64 {
+        self.lockdowns
+    }
+
+    /// Counts a lockdown.
+    pub fn note_lockdown(&mut self) {
+        self.lockdowns += 1;
     }
 
     /// Returns the user with this id, unless it has been deleted.

@@ -494,6 +494,7 @@ impl Cluster {
                 | Output::Users { .. }
                 | Output::Settings { .. }
                 | Output::Indexes { .. }
+                | Output::Lockdown { .. }
                 | Output::FindKeys(_)
                 | Output::AwaitOffset(_)
                 | Output::Export(..)

@@ -125,6 +125,13 @@ pub enum Output {
         /// What it says.
         payload: Vec<u8>,
     },
+    /// Another node asks for the user `default`, or answers.
+    Lockdown {
+        /// The sender.
+        from: crate::NodeId,
+        /// What `acl::lockdown` reads.
+        payload: Vec<u8>,
+    },
     /// Another node has sent a message about the definitions of indexes.
     Indexes {
         /// The sender.

@@ -98,6 +98,8 @@ pub enum ToAdmin {
     Indexes(cluster::NodeId, Vec<u8>),
     /// The answer to [`ToHub::ChangeIndexes`]: the first error, if there was one.
     IndexesChanged(Option<String>),
+    /// Another node asks for the user `default`, or answers.
+    Lockdown(Box<acl::lockdown::Origin<cluster::NodeId>>, Vec<u8>),
     /// The stored data is loaded.
     Restored,
     /// A second has passed.
@@ -197,6 +199,8 @@ pub enum ToBus {
     Settings(ledger::Message<cluster::NodeId>),
     /// This message about the definitions of indexes has to be sent.
     Indexes(ledger::Message<cluster::NodeId>),
+    /// This question for the user `default`, or this answer, has to be sent.
+    Lockdown(ledger::Message<cluster::NodeId>),
     /// Something has happened on a link of the bus.
     Link(LinkEvent),
     /// The replica at this address did not accept CLUSTER FAILOVER.

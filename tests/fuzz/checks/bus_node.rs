@@ -241,6 +241,7 @@ impl World {
                 | Output::Users { .. }
                 | Output::Settings { .. }
                 | Output::Indexes { .. }
+                | Output::Lockdown { .. }
                 | Output::Export(..)
                 | Output::Handover(..)
                 | Output::Takeover(..)

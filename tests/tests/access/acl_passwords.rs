@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-use crate::access::acl::{client_of, raw_reply, say};
+use crate::access::acl::{assert_closed, client_of, raw_reply, say};
 use crate::access::acl_cluster::{join, node};
 use ringslot_tests::nodes::{self, join_halves};
 use ringslot_tests::program::Program;
@@ -44,7 +44,9 @@ impl File {
 }
 
 fn admits(server: &Server, user: &str, password: &str) -> bool {
-    !server.client().call(&["AUTH", user, password]).is_error()
+    // A node closes its clients once when it takes the password of its cluster.
+    let auth = ["AUTH", user, password];
+    !server.client().try_call(&auth).unwrap_or_else(|_| server.client().call(&auth)).is_error()
 }
 
 /// Whether `pw` is a password of the user, and `old` is none.
@@ -186,6 +188,35 @@ fn a_node_that_joins_with_users_of_its_own_takes_no_password() {
             .iter()
             .all(|user| has_new_password(&new, user) && has_new_password(&member, user))
     });
+}
+
+#[test]
+fn a_node_that_lacks_the_configured_password_of_its_cluster_takes_it() {
+    let only_settings = node().with("acl-cluster", "no").with("config-cluster", "yes");
+    for (setup, (directive, value)) in [
+        (node(), ("requirepass", "pw")),
+        (only_settings, ("user default off", "-@all")),
+        (node(), ("user default on nopass", "+ping")),
+    ] {
+        let member = setup.clone().with(directive, value).with("user admin on >pw", "+@all").start();
+        say(&mut client_of(&member, "admin"), "CLUSTER ADDSLOTSRANGE 0 16383").ok();
+        let new = setup.start();
+        let mut early = new.client();
+        say(&mut early, "AUTH default any").ok();
+        say(&mut client_of(&member, "admin"), &format!("CLUSTER MEET 127.0.0.1 {}", new.port())).ok();
+        new.await_log("takes their user 'default'");
+        assert_closed(early);
+        for line in ["CONFIG GET cluster-secret", "ACL SETUSER guest on >pw", "CONFIG SET timeout 1"] {
+            await_true(line, || {
+                new.client().try_call(&line.split(' ').collect::<Vec<_>>()).is_ok_and(|it| it.is_error())
+            });
+        }
+        if directive == "requirepass" {
+            assert!(has_new_password(&new, "default"));
+            // The password is in no ledger, so the configuration still changes it.
+            assert!(admits(&new.stop().with("requirepass", "next").start_again(), "default", "next"));
+        }
+    }
 }
 
 #[test]

@@ -12,6 +12,12 @@ impl Cluster {
         self.others().next().is_some()
     }
 
+    /// Returns the number of nodes, and how many of them are primaries with slots. This node counts.
+    pub fn count_members(&self) -> (usize, usize) {
+        let primaries = self.others().filter(|(_, node)| node.owns_slots()).count();
+        (self.others().count() + 1, primaries + usize::from(self.leads()))
+    }
+
     /// Returns whether this node has data of its own, and may change it. A primary that does not serve may be about to be replaced.
     pub fn may_change_data(&self) -> bool {
         !self.is_replica() && !self.settings.is_witness && (!self.leads() || self.state() == ClusterState::Ok)
@@ -30,6 +36,11 @@ impl Cluster {
     /// Does the same with a message about the definitions of indexes.
     pub fn send_indexes(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
         self.send_of_ledger(now_ms, to, ModuleMessage::Indexes(payload));
+    }
+
+    /// Does the same with a question for the user `default`, or with an answer.
+    pub fn send_lockdown(&mut self, now_ms: u64, to: Option<&[NodeId]>, payload: Vec<u8>) {
+        self.send_of_ledger(now_ms, to, ModuleMessage::Lockdown(payload));
     }
 
     fn send_of_ledger(&mut self, now_ms: u64, to: Option<&[NodeId]>, message: ModuleMessage) {

@@ -132,6 +132,9 @@ impl Cluster {
             (ModuleMessage::Settings(payload), Some(sender)) => {
                 self.stage(Output::Settings { from: self.nodes[sender].id, payload })
             }
+            (ModuleMessage::Lockdown(payload), Some(sender)) => {
+                self.stage(Output::Lockdown { from: self.nodes[sender].id, payload })
+            }
             (ModuleMessage::Indexes(payload), Some(sender)) => {
                 self.stage(Output::Indexes { from: self.nodes[sender].id, payload })
             }

@@ -40,11 +40,13 @@ pub enum Protocol {
     Indexes,
     /// Where a node's copy of the data stands, for the other nodes of its shard.
     Copy,
+    /// The user `default`, for a node that lacks the password of its cluster.
+    Lockdown,
 }
 
 impl Protocol {
     /// All protocols.
-    pub const ALL: [Protocol; 14] = {
+    pub const ALL: [Protocol; 15] = {
         use Protocol::*;
         [
             Notice,
@@ -61,6 +63,7 @@ impl Protocol {
             Settings,
             Indexes,
             Copy,
+            Lockdown,
         ]
     };
 
@@ -81,6 +84,7 @@ impl Protocol {
             Protocol::Settings => b"RINGCONF",
             Protocol::Indexes => b"RINGINDX",
             Protocol::Copy => b"RINGCOPY",
+            Protocol::Lockdown => b"RINGLOCK",
         }
     }
 }
@@ -92,10 +96,11 @@ pub(crate) enum ModuleMessage {
     OpenSlots(open_slots::Moves),
     AtomicSlots(Box<atomic_slots::Message>),
     CorePorts(CorePorts),
-    /// Only the shell can read these three.
+    /// Only the shell can read these four.
     Users(Vec<u8>),
     Settings(Vec<u8>),
     Indexes(Vec<u8>),
+    Lockdown(Vec<u8>),
     Status(forming::Status),
     Growth(forming::GrowthMessage),
     Sync(sync::Message),
@@ -115,6 +120,7 @@ impl ModuleMessage {
             Protocol::Users => Self::Users(payload),
             Protocol::Settings => Self::Settings(payload),
             Protocol::Indexes => Self::Indexes(payload),
+            Protocol::Lockdown => Self::Lockdown(payload),
             Protocol::Status => Self::Status(forming::Status::decode(&payload)?),
             Protocol::Growth => Self::Growth(forming::GrowthMessage::decode(&payload)?),
             Protocol::Sync => Self::Sync(sync::Message::decode(&payload)?),
@@ -134,6 +140,7 @@ impl ModuleMessage {
             Self::Users(payload) => (Protocol::Users, payload),
             Self::Settings(payload) => (Protocol::Settings, payload),
             Self::Indexes(payload) => (Protocol::Indexes, payload),
+            Self::Lockdown(payload) => (Protocol::Lockdown, payload),
             Self::Status(status) => (Protocol::Status, status.encode()),
             Self::Growth(message) => (Protocol::Growth, message.encode()),
             Self::Sync(message) => (Protocol::Sync, message.encode()),

@@ -209,7 +209,10 @@ impl World {
                 Output::Handover(_, news) => self.members[index].handover = Some(news),
                 Output::Takeover(_, news) => self.members[index].takeover = Some(news),
                 Output::Sync(orders) => self.obey(index, orders),
-                Output::Users { .. } | Output::Settings { .. } | Output::Indexes { .. } => {
+                Output::Users { .. }
+                | Output::Settings { .. }
+                | Output::Indexes { .. }
+                | Output::Lockdown { .. } => {
                     unreachable!("no member has a ledger")
                 }
                 Output::SlotsMove(notice) => self.members[index].notices.push(notice),

@@ -314,6 +314,11 @@ impl Session {
         self.authenticated || !users.need_login()
     }
 
+    /// Whether the client's user is `default`.
+    pub fn is_of_default_user(&self) -> bool {
+        self.user == UserId::DEFAULT
+    }
+
     /// Makes the client one of this user.
     pub fn log_in(&mut self, user: UserId, users: &Users) {
         (self.user, self.authenticated, self.has_logged_in) = (user, true, true);

@@ -527,7 +527,11 @@ impl Core {
             FromControl::Shipped(conn, shipped) => self.shipped(conn, shipped),
             FromControl::Config(number, config) => {
                 let has_other_users = config.users().version() != self.engine.config().users().version();
+                let is_lockdown = config.users().lockdowns() > self.engine.config().users().lockdowns();
                 self.engine.set_config(config);
+                if is_lockdown {
+                    self.end_clients_of_default();
+                }
                 if has_other_users {
                     self.end_clients_without_rights();
                 }

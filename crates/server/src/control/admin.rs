@@ -15,6 +15,7 @@ mod drain;
 mod ending;
 mod indexes;
 mod ledger_driver;
+mod lockdown;
 mod published;
 mod settings;
 mod users;
@@ -35,6 +36,7 @@ use crate::listening::{Addresses, ClearPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use crate::supervision::Supervisor;
 use crate::{listening, start};
+use acl::lockdown::Lockdown;
 use commands::exec::ControlAction;
 use commands::facts::{NodeFacts, ProcessFacts};
 use commands::{ControlExec, Run, Table};
@@ -111,6 +113,7 @@ struct Admin {
     shared_users: Option<users::SharedUsers>,
     shared_settings: Option<SharedSettings>,
     shared_indexes: Option<SharedIndexes>,
+    lockdown: Option<Lockdown<cluster::NodeId>>,
     /// What the ACL file said when it was last read or written.
     filed_users: acl::Filed,
     config_file: Option<PathBuf>,
@@ -168,6 +171,7 @@ async fn run(cx: Ctx, parts: Parts) {
     let lines = Arc::clone(&hub.1.lines);
     super::hub::start(&cx, hub.1);
     let mut admin = Admin {
+        lockdown: lockdown::begin(&config),
         config,
         published: parts.published,
         shared_users: parts.stored_users.shared,
@@ -241,6 +245,7 @@ async fn run(cx: Ctx, parts: Parts) {
                 (admin.addresses, admin.supervisor) = (Some(addresses), supervisor);
                 admin.tell_if_ready();
             }
+            ToAdmin::Lockdown(from, text) => admin.receive_lockdown(*from, &text).await,
             ToAdmin::Users(from, text) => admin.receive_users(from, &text).await,
             ToAdmin::Settings(from, text) => admin.receive_settings(&cx, from, &text).await,
             ToAdmin::Core { message: node::ToAdmin::LibrariesChanged, .. } => {
@@ -255,6 +260,7 @@ async fn run(cx: Ctx, parts: Parts) {
             }
             ToAdmin::IndexesChanged(error) => admin.share_indexes(&cx, indexes::Event::Ended(error)).await,
             ToAdmin::Membership(membership) => {
+                admin.ask_for_password().await;
                 admin.share_indexes(&cx, indexes::Event::Place(membership)).await;
                 admin.note_membership(membership);
                 admin.note_place_for_settings(&cx, membership).await;
@@ -264,6 +270,8 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.tell_if_ready();
             }
             ToAdmin::Second => {
+                admin.lockdown.iter_mut().for_each(Lockdown::handle_tick);
+                admin.ask_for_password().await;
                 admin.compare_users(&cx).await;
                 admin.compare_settings(&cx).await;
                 admin.share_indexes(&cx, indexes::Event::Second).await;
@@ -677,6 +685,9 @@ impl Admin {
 
     /// Sends a new configuration to the cores, the hub and the bus. Returns its number.
     async fn publish(&mut self, config: Config) -> u64 {
+        if let Some(state) = &mut self.lockdown {
+            state.handle_users(lockdown::is_open(&config));
+        }
         self.version += 1;
         self.config = Arc::new(config);
         self.published.set(Arc::clone(&self.config));

@@ -360,6 +360,14 @@ impl Driver {
         }
     }
 
+    /// Hands a message about the user `default` to the admin executor. If it is dropped, the open node asks again.
+    fn pass_lockdown(&self, node: cluster::NodeId, payload: Vec<u8>) {
+        let (nodes, primaries) = self.cluster.count_members();
+        let origin =
+            acl::lockdown::Origin { node, has_slots: self.cluster.has_slots(node), nodes, primaries };
+        let _ = self.admin.try_push(ToAdmin::Lockdown(Box::new(origin), payload));
+    }
+
     /// Handles an event, after it has outdated what the cores have cached. Returns false for a request, which is only queued.
     async fn take(&mut self, event: ToBus) -> bool {
         let is_request = matches!(event, ToBus::Core { message: ToCluster::Request(_), .. });
@@ -432,6 +440,9 @@ impl Driver {
                 self.ask_for_part(core, *request)
             }
             ToBus::Indexes(message) => self.cluster.send_indexes(now_ms, message.to.as_deref(), message.text),
+            ToBus::Lockdown(message) => {
+                self.cluster.send_lockdown(now_ms, message.to.as_deref(), message.text)
+            }
             ToBus::Users(message) => self.cluster.send_users(now_ms, message.to.as_deref(), message.text),
             ToBus::Settings(message) => {
                 self.cluster.send_settings(now_ms, message.to.as_deref(), message.text)
@@ -573,6 +584,7 @@ impl Driver {
                 Output::Indexes { from, payload } => {
                     drop(self.admin.try_push(ToAdmin::Indexes(from, payload)))
                 }
+                Output::Lockdown { from, payload } => self.pass_lockdown(from, payload),
                 Output::Users { .. } | Output::Settings { .. } => {}
                 Output::Log { level, text } => match level {
                     LogLevel::Debug => tracing::trace!("{text}"),

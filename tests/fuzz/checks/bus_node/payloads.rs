@@ -23,7 +23,9 @@ pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<
         Protocol::OpenSlots => vec![byte_below(script, 2), name(script), range(script)],
         Protocol::AtomicSlots => vec![one(), name(script), range(script)],
         Protocol::CorePorts => vec![vec![script.byte(), script.byte(), script.byte()], byte_below(script, 2)],
-        Protocol::Users | Protocol::Settings | Protocol::Indexes => vec![script.few_bytes()],
+        Protocol::Users | Protocol::Settings | Protocol::Indexes | Protocol::Lockdown => {
+            vec![script.few_bytes()]
+        }
         Protocol::Growth if script.pick(2) == 0 => {
             vec![vec![b'A', 0, script.byte()], number(script), range(script)]
         }

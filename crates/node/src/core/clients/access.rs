@@ -53,6 +53,12 @@ impl Core {
         self.end_clients(ended);
     }
 
+    /// The node has taken the password of its cluster: closes the clients that came in without it.
+    pub(crate) fn end_clients_of_default(&mut self) {
+        let ended = self.connections.values().filter(|it| !it.gone && it.session.is_of_default_user());
+        self.end_clients(ended.map(|it| it.id).collect());
+    }
+
     /// Whether a session that has been away has lost its rights meanwhile.
     #[inline]
     pub(crate) fn has_lost_rights(&self, session: &mut commands::Session) -> bool {
