@@ -10,8 +10,8 @@
 //!               for each sub-filter: capacity, error rate, hashes, bits an item, bits, 0, bitmap, items
 //! ```
 //!
-//! A filter that does not scale has other options, and its only sub-filter has nearly the whole error rate. Version 0.7 stored such
-//! a filter under a name of its own, with 0 as options and as expansion.
+//! A filter that does not scale has one sub-filter, with nearly the whole error rate. If it comes from Redis, it keeps Redis's options.
+//! If it is made here, it has a name of our own, with 0 as options and as expansion, because nodes of version 0.7 read only that.
 
 use crate::{array, math, murmur, raise, require, Refused, Room, MAX_ARRAY, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
@@ -20,10 +20,10 @@ use datatypes::gather::IsSparse;
 
 /// The type.
 pub static KIND: Kind =
-    Kind { name: FORMAT.name, read_by: "bf.info", formats: &[FORMAT, FIXED_OF_0_7], load, compact: None };
+    Kind { name: FORMAT.name, read_by: "bf.info", formats: &[FORMAT, OWN_FIXED], load, compact: None };
 
 const FORMAT: Format = Format { name: "MBbloom--", version: 4 };
-const FIXED_OF_0_7: Format = Format { name: "RSlot-BF-", version: 1 };
+const OWN_FIXED: Format = Format { name: "RSlot-BF-", version: 1 };
 
 /// The options that Redis stores with a filter that scales.
 const SCALING_OPTIONS: u64 = 5;
@@ -62,6 +62,7 @@ pub struct Bloom {
     filters: Vec<SubFilter>,
     items: u64,
     expansion: u32,
+    has_own_format: bool,
     /// The bytes of all bitmaps, and of their blocks.
     bytes: usize,
     taken: usize,
@@ -169,7 +170,14 @@ impl Bloom {
         let share = if expansion == 0 { 0.9 } else { 0.5 };
         let first = SubFilter::new(capacity, error_rate.min(MAX_ERROR_RATE) * share, room)?;
         let bytes = first.bitmap.len();
-        Ok(Bloom { bytes, taken: allocated(bytes), filters: vec![first], items: 0, expansion })
+        Ok(Bloom {
+            bytes,
+            taken: allocated(bytes),
+            filters: vec![first],
+            items: 0,
+            expansion,
+            has_own_format: expansion == 0,
+        })
     }
 
     /// Returns the sub-filters, the oldest first.
@@ -291,7 +299,7 @@ fn load(format: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
     let (items, count) = (fields.integer()?, fields.integer()?);
     let (options, mut expansion) = (fields.integer()?, fields.integer()?);
     require(items <= MAX_TOTAL && count > 0, "a Bloom filter has a wrong count")?;
-    if format == FIXED_OF_0_7 {
+    if format == OWN_FIXED {
         require((count, options, expansion) == (1, 0, 0), "a Bloom filter that does not scale has grown")?;
     } else if options == FIXED_OPTIONS {
         require(count == 1, "a Bloom filter that does not scale has grown")?;
@@ -307,12 +315,20 @@ fn load(format: Format, fields: &mut Fields) -> Result<Loaded, Invalid> {
     filters.shrink_to_fit();
     let bytes = filters.iter().map(|filter| filter.bitmap.len()).sum();
     let taken = filters.iter().map(|filter| allocated(filter.bitmap.len())).sum();
-    Ok(Loaded::Value(Extension::of(Bloom { filters, items, expansion: expansion as u32, bytes, taken })))
+    let (expansion, has_own_format) = (expansion as u32, format == OWN_FIXED);
+    Ok(Loaded::Value(Extension::of(Bloom { filters, items, expansion, has_own_format, bytes, taken })))
 }
 
 impl Value for Bloom {
     fn kind(&self) -> &'static Kind {
         &KIND
+    }
+
+    fn format(&self) -> Format {
+        match self.has_own_format {
+            true => OWN_FIXED,
+            false => FORMAT,
+        }
     }
 
     fn memory(&self) -> usize {
@@ -324,9 +340,11 @@ impl Value for Bloom {
     }
 
     fn field(&self, index: usize) -> Option<Field<'_>> {
-        let (options, expansion) = self
-            .expansion()
-            .map_or((FIXED_OPTIONS, UNUSED_EXPANSION), |factor| (SCALING_OPTIONS, factor.into()));
+        let (options, expansion) = match self.expansion() {
+            Some(factor) => (SCALING_OPTIONS, factor.into()),
+            None if self.has_own_format => (0, 0),
+            None => (FIXED_OPTIONS, UNUSED_EXPANSION),
+        };
         let head = [self.items, self.filters.len() as u64, options, expansion];
         let Some(index) = index.checked_sub(head.len()) else { return Some(Field::Integer(head[index])) };
         let filter = self.filters.get(index / 8)?;

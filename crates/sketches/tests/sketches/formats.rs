@@ -115,16 +115,17 @@ fn a_top_k_sketch_of_redis_loads_after_an_increment_of_0() {
 }
 
 #[test]
-fn a_bloom_filter_that_does_not_scale_has_the_format_of_redis() {
+fn a_bloom_filter_that_does_not_scale_keeps_the_format_of_its_maker() {
     let mut filter = bloom(0.01, 10, 0);
     (1..=5).for_each(|number| _ = filter.add(&item(number), &mut any));
     let bits = "128 0 x051865000160004684065080d1442813 5";
     let ours = format!("10 0.009000000000000001 7 9.804352486480402 {bits}");
-    check(&filter, "MBbloom--", 4, &format!("5 1 13 2 {ours}"));
-    let of_redis = format!("5 1 13 5 10 0.01 7 9.585058377367446 {bits}");
+    check(&filter, "RSlot-BF-", 1, &format!("5 1 0 0 {ours}"));
+    let of_redis = format!("5 1 13 2 10 0.01 7 9.585058377367446 {bits}");
     for (name, version, stored) in [("MBbloom--", 4, of_redis), ("RSlot-BF-", 1, format!("5 1 0 0 {ours}"))] {
         let loaded = load(filter.kind(), Format { name, version }, parse(&stored)).unwrap();
         let loaded = loaded.downcast::<Bloom>().unwrap();
+        check(loaded, name, version, &stored);
         assert!(
             loaded.expansion().is_none() && (1..=5).all(|number| loaded.contains(&item(number))),
             "{name}"
