@@ -48,7 +48,7 @@ pub use catalog::info::{
     add_parked_cores, needs_hub, needs_no_counters, report, shows_clients, whole_report,
 };
 pub use catalog::{acl_catalog, carried, problems, TABLE};
-pub use data::json::{redis_json_may_differ, KEEPS_EMPTIED};
+pub use data::json::KEEPS_EMPTIED;
 pub use data::migrate;
 pub use error::{reason, CommandError};
 pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};

@@ -30,7 +30,7 @@ use keyspace::Key;
 use replication::Product;
 use resp::{parse_integer, Args};
 
-pub use portable::{redis_json_may_differ, KEEPS_EMPTIED};
+pub use portable::KEEPS_EMPTIED;
 
 type Outcome = Result<(), CommandError>;
 

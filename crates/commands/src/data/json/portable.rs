@@ -16,7 +16,7 @@ pub const KEEPS_EMPTIED: &[u8] = b"jSoN.";
 /// replays such a command on the other product has to copy its keys instead.
 ///
 /// The arguments cannot tell one difference: RedisJSON wraps around if a small increment takes an integer beyond 2^63.
-pub fn redis_json_may_differ(args: Args<'_>) -> bool {
+pub(super) fn redis_json_may_differ(args: Args<'_>) -> bool {
     let name = args.try_get(0).unwrap_or_default();
     if !name.get(.."json.".len()).is_some_and(|family| family.eq_ignore_ascii_case(b"json.")) {
         return false;

@@ -292,7 +292,7 @@ fn a_pattern_is_compiled_once_for_all_documents() {
 }
 
 fn may_differ(line: &str) -> bool {
-    super::redis_json_may_differ(resp::OwnedBatch::of(&line.split(' ').collect::<Vec<_>>()).args(0))
+    super::portable::redis_json_may_differ(resp::OwnedBatch::of(&line.split(' ').collect::<Vec<_>>()).args(0))
 }
 
 #[test]
