@@ -1,6 +1,6 @@
 //! `ringslot mirror --compare`: tells how the target differs from the source, and writes nothing.
 
-use super::copy::{Compared, Sweep};
+use super::copy::{Compared, Difference, Sweep};
 use super::definitions::Definitions;
 use super::fault::{Fault, Step};
 use super::nodes::Side;
@@ -38,7 +38,7 @@ pub fn run(mut source: Side, mut target: Side, skips_indexes: bool) -> Step<Exit
     while let Some(compared) = sweep.step(&mut source, &mut target, &SlotSet::full())? {
         keys += compared.len();
         for Compared { key, result } in compared {
-            if let (_, Some(difference)) = result? {
+            if let (_, Some(Difference::Plain(difference))) = result? {
                 tell(&format!("{key} {difference}"));
             }
         }

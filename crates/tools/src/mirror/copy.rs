@@ -8,5 +8,6 @@ mod load;
 mod sweep;
 
 pub use copier::Copier;
+pub use equality::Difference;
 pub use load::Load;
 pub use sweep::{Compared, Sweep};

@@ -4,6 +4,7 @@
 
 use super::fault::{Fault, Step};
 use super::indexes::{self, Index};
+use super::marker::Marker;
 use super::nodes::Side;
 use resp::Response;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,7 +70,8 @@ impl Definitions {
         if !self.skips_indexes {
             let (wanted, found) = (read_indexes(source)?, read_indexes(target)?);
             subjects.extend(wanted.keys().map(|name| subject("index", name)));
-            self.compare_indexes(&wanted, &found, target.serving()[0], &mut changes);
+            let are_ringslots = source.nodes().iter().chain(target.nodes()).all(|node| node.is_ringslot);
+            self.compare_indexes(&wanted, &found, are_ringslots, target.serving()[0], &mut changes);
         }
         Ok((subjects, changes))
     }
@@ -79,14 +81,20 @@ impl Definitions {
         &self,
         wanted: &BTreeMap<Name, Index>,
         found: &BTreeMap<Name, Index>,
+        are_ringslots: bool,
         node: usize,
         changes: &mut Vec<Change>,
     ) {
         let mut kept = BTreeMap::new();
         for (name, old) in found {
             let subject = subject("index", name);
+            let is_same = |new: &Index| match self.made.get(name) {
+                _ if are_ringslots => new.arguments == old.arguments,
+                Some(made) => new.arguments == *made,
+                None => new.resembles(old),
+            };
             match wanted.get(name) {
-                Some(new) if new.resembles(old) || self.made.get(name) == Some(&new.arguments) => {
+                Some(new) if is_same(new) => {
                     let surplus =
                         old.aliases.iter().zip(&new.aliases).flat_map(|(old, new)| old.difference(new));
                     changes.extend(surplus.map(|alias| change(&subject, node, &[b"FT.ALIASDEL", alias])));
@@ -115,26 +123,30 @@ impl Definitions {
         }
     }
 
-    /// Changes the target. What only the target has is deleted if it is among `mirrored`, or with `replaces`.
+    /// Changes the target. What only the target has is deleted if the marker names it, or with `replaces`.
     pub fn copy(
         &mut self,
         source: &mut Side,
         target: &mut Side,
-        mirrored: &mut BTreeSet<String>,
+        marker: &mut Marker,
         replaces: bool,
     ) -> Step {
         let mut result = Ok(());
         // A change may need a later one first, as when a function has moved to another library. Or nodes have shared it already.
         for _ in 0..2 {
             let (subjects, changes) = self.compare(source, target)?;
+            // The marker comes first, so that a later run knows all that this one has made.
+            marker.definitions.extend(subjects.iter().cloned());
+            marker.keep(target)?;
             result = Ok(());
-            for change in
-                changes.iter().filter(|one| !one.is_surplus || replaces || mirrored.contains(&one.subject))
+            for change in changes
+                .iter()
+                .filter(|one| !one.is_surplus || replaces || marker.definitions.contains(&one.subject))
             {
                 result = result.and(self.apply(change, target));
             }
             if result.is_ok() {
-                *mirrored = subjects;
+                marker.definitions = subjects;
                 break;
             }
         }

@@ -7,7 +7,7 @@
 //! 3. While the source is down, what it has sent before still reaches the target.
 
 use super::changes::Room;
-use super::copy::{Compared, Copier, Sweep};
+use super::copy::{Compared, Copier, Difference, Sweep};
 use super::definitions::Definitions;
 use super::ending::{Ending, Next};
 use super::fault::{Fault, Step};
@@ -125,7 +125,7 @@ impl<'a> Follower<'a> {
         }
         let began = Instant::now();
         let mut has_worked = self.follow()?;
-        if self.can_dump() && began >= self.definitions_at {
+        if self.are_sides_well() && began >= self.definitions_at {
             self.copy_definitions()?;
         }
         // Copying gets as much time as following, so that it ends under any load.
@@ -138,10 +138,8 @@ impl<'a> Follower<'a> {
         }
         if !has_worked {
             sleep(IDLE);
-            // Rule 3 is done, so the source is worth another try.
-            self.survey_at = self
-                .survey_at
-                .min(Instant::now() + if self.failing_since.is_some() { RETRY } else { DOWN_AFTER });
+            // Without other work, a slow survey delays nothing.
+            self.survey_at = self.survey_at.min(Instant::now() + SURVEY_EVERY);
         }
         self.copier.target.trouble().map_or(Ok(()), |why| Err(Fault::Passing(why.into())))
     }
@@ -220,9 +218,13 @@ impl<'a> Follower<'a> {
         Ok(())
     }
 
+    fn are_sides_well(&self) -> bool {
+        self.source.trouble().or(self.copier.target.trouble()).is_none()
+    }
+
     /// Rule 2.
     fn can_dump(&self) -> bool {
-        self.source.trouble().or(self.copier.target.trouble()).is_none()
+        self.are_sides_well()
             && self.shards.len() == self.source.serving().len()
             && self.shards.iter().all(Shard::is_in_step)
     }
@@ -255,9 +257,9 @@ impl<'a> Follower<'a> {
     }
 
     fn copy_definitions(&mut self) -> Step {
-        let (began, mirrored) = (Instant::now(), &mut self.marker.definitions);
+        let (began, marker) = (Instant::now(), &mut self.marker);
         let copied =
-            self.definitions.copy(&mut self.source, &mut self.copier.target, mirrored, self.options.replace);
+            self.definitions.copy(&mut self.source, &mut self.copier.target, marker, self.options.replace);
         self.definitions_at = Instant::now() + DEFINITIONS_EVERY.max(began.elapsed() * 10);
         copied
     }
@@ -308,9 +310,11 @@ impl<'a> Follower<'a> {
     fn mend(&mut self, compared: Vec<Compared>) -> Step {
         for Compared { key, result } in compared {
             match result {
-                Ok((dump, Some(_))) => {
+                Ok((dump, Some(difference))) => {
                     // If a source sends no events, only differences show its writers.
-                    if let Some(ending) = self.ending.as_mut().filter(|_| self.writes == 0) {
+                    if let Some(ending) =
+                        self.ending.as_mut().filter(|_| self.writes == 0 && difference != Difference::Slight)
+                    {
                         ending.handle_write(key.clone(), Instant::now());
                     }
                     self.copier.write_dump(key, dump)?;
@@ -369,13 +373,16 @@ impl<'a> Follower<'a> {
     /// Returns what the mirror is waiting for.
     fn obstacle(&self) -> Option<String> {
         let tracker = &self.copier.tracker;
-        if let Some(why) = self
-            .source
-            .trouble()
-            .map(str::to_owned)
-            .or_else(|| Some(self.shards.iter().find_map(Shard::end)?.to_string()))
-        {
-            return Some(why);
+        if let Some(why) = self.source.trouble() {
+            return Some(why.into());
+        }
+        if let Some(fault) = self.shards.iter().find_map(Shard::end) {
+            return Some(fault.to_string());
+        }
+        if let Some(slot) = self.copier.target.moving().iter().find(|&slot| tracker.has_due_keys(slot)) {
+            return Some(format!(
+                "the slot {slot} of the target is moving, and gets some writes only afterwards"
+            ));
         }
         if !tracker.stale().is_empty() && tracker.swept().is_empty() && self.sweepable().is_empty() {
             return Some(format!(

@@ -119,10 +119,11 @@ impl Marker {
         target.close_other_writers()
     }
 
-    /// Deletes the key.
+    /// Deletes the key, also in the replicas, so that no failover brings it back.
     pub fn remove(&mut self, target: &mut Side) -> Step {
         self.may_be_missing = true;
-        call(target, &["DEL", KEY]).map(drop)
+        call(target, &["DEL", KEY])?;
+        target.await_replicas()
     }
 }
 

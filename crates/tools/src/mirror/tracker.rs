@@ -86,6 +86,10 @@ impl Tracker {
         self.due.len()
     }
 
+    pub fn has_due_keys(&self, slot: Slot) -> bool {
+        self.keys.get(&slot).is_some_and(|keys| keys.values().any(|tracked| tracked.dumped.is_none()))
+    }
+
     /// Returns what a write that ends at `offset` means for one of its keys.
     pub fn verdict(&self, slot: Slot, database: u64, name: &[u8], offset: u64) -> Verdict {
         if self.stale.contains(slot) {
@@ -144,7 +148,9 @@ impl Tracker {
             (Some(_), Some(dump)) if self.bytes > self.most_bytes / 2 => {
                 self.extend_unsure(key.slot(), dump.after)
             }
-            (Some(_), _) => self.insert(key, Tracked { dumped, rests_until_ms }),
+            (Some(old), _) => {
+                self.insert(key, Tracked { dumped, rests_until_ms: rests_until_ms.max(old.rests_until_ms) })
+            }
         }
     }
 

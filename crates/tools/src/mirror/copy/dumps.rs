@@ -22,8 +22,6 @@ pub struct Dump {
     pub value: Option<Value>,
     /// In unix milliseconds.
     pub expiry: Option<u64>,
-    /// Whether the expiry was computed from a TTL.
-    pub is_expiry_rough: bool,
     pub bytes: usize,
     pub between: Between,
 }
@@ -101,10 +99,9 @@ pub fn read(side: &mut Side, keys: &[Key]) -> Vec<Step<Dump>> {
             (_, Some(Response::Null), Some(between)) => Ok(Dump { between, ..Dump::default() }),
             (Some(Response::Integer(time @ -1..)), Some(Response::Text(payload)), Some(between)) => {
                 let value = rdb::restore(&payload, &limits).map_err(|why| refuse(&why.to_string()))?;
-                let is_expiry_rough = !side.nodes()[node].tells_expiry;
-                let expiry =
-                    u64::try_from(time).ok().map(|time| if is_expiry_rough { asked_ms + time } else { time });
-                Ok(Dump { value: Some(value), expiry, is_expiry_rough, bytes: payload.len(), between })
+                let from_ms = if side.nodes()[node].tells_expiry { 0 } else { asked_ms };
+                let expiry = u64::try_from(time).ok().map(|time| from_ms + time);
+                Ok(Dump { value: Some(value), expiry, bytes: payload.len(), between })
             }
             _ => Err(refuse("TRYAGAIN the key has changed meanwhile")),
         }

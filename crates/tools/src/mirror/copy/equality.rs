@@ -1,7 +1,6 @@
 //! Compares two dumps of a key, whatever their encodings. There is no I/O here.
 //!
-//! What replication itself does not keep equal is left out: when a stream's consumers were seen, how often and when their entries
-//! were delivered, a group's count of read entries, the cached count of a HyperLogLog, and the graph of a vector set.
+//! Left out are the times at which a stream's consumers were seen, the cached count of a HyperLogLog, and the graph of a vector set.
 
 use super::dumps::Dump;
 use datatypes::stream::{StreamId, StreamLarge};
@@ -9,22 +8,47 @@ use rdb::{Value, ValueRef};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use vectors::set::VectorSet;
 
-/// By how much two expiries may differ if one was computed from a TTL.
-const ROUGH_MS: u64 = 2000;
+/// By how much an expiry may shift if it travels as a TTL, as in MIGRATE or from Redis 6.
+const SLIGHT_SHIFT_MS: u64 = 2000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Difference {
+    /// A difference that replication or a move of slots causes, too. A sweep mends it, and `--compare` does not count it.
+    Slight,
+    /// Any other difference, as the end of a sentence about the key.
+    Plain(&'static str),
+}
 
 /// Returns how a key of the target differs from that of the source. `now_ms` is a time after both dumps.
-pub fn difference(source: &Dump, target: &Dump, now_ms: u64) -> Option<&'static str> {
-    let tolerance = if source.is_expiry_rough || target.is_expiry_rough { ROUGH_MS } else { 0 };
-    match (alive(source, now_ms), alive(target, now_ms)) {
-        (None, None) => None,
-        (Some(_), None) => Some("is missing in the target"),
-        (None, Some(_)) => Some("is only in the target"),
-        (Some(one), Some(other)) if !are_equal(one, other, now_ms) => Some("has another value in the target"),
-        _ if source.expiry.unwrap_or(0).abs_diff(target.expiry.unwrap_or(0)) > tolerance => {
-            Some("has another expiry in the target")
+pub fn difference(source: &Dump, target: &Dump, now_ms: u64) -> Option<Difference> {
+    let shift_ms = source.expiry.unwrap_or(0).abs_diff(target.expiry.unwrap_or(0));
+    Some(match (alive(source, now_ms), alive(target, now_ms)) {
+        (None, None) => return None,
+        (Some(_), None) => Difference::Plain("is missing in the target"),
+        (None, Some(_)) => Difference::Plain("is only in the target"),
+        (Some(one), Some(other)) if !are_equal(one, other, now_ms) => {
+            Difference::Plain("has another value in the target")
         }
-        _ => None,
+        _ if shift_ms > SLIGHT_SHIFT_MS => Difference::Plain("has another expiry in the target"),
+        (Some(one), Some(other)) if shift_ms > 0 || deliveries(one) != deliveries(other) => {
+            Difference::Slight
+        }
+        _ => return None,
+    })
+}
+
+/// Returns a hash of a stream's counters, consumers and deliveries, which not all servers replicate.
+fn deliveries(value: &Value) -> Option<u64> {
+    let ValueRef::Stream(stream) = value.as_ref() else { return None };
+    let state = &mut DefaultHasher::new();
+    stream.get().counters().entries_added.hash(state);
+    for (_, group) in stream.get().groups() {
+        (group.entries_read(), in_any_order(group.consumers().map(|(_, consumer)| consumer.name())))
+            .hash(state);
+        let pending = group.pending(StreamId::MIN, StreamId::MAX, None);
+        pending.for_each(|one| (one.delivery_count, one.delivery_time).hash(state));
     }
+    Some(state.finish())
 }
 
 fn alive(dump: &Dump, now_ms: u64) -> Option<&Value> {

@@ -1,7 +1,7 @@
 //! Compares all keys of some slots: first those that the source lists, and then those that only the target has.
 
 use super::dumps::{self, Dump};
-use super::equality::difference;
+use super::equality::{difference, Difference};
 use crate::mirror::fault::Step;
 use crate::mirror::key::Key;
 use crate::mirror::nodes::{Listing, Side};
@@ -19,7 +19,7 @@ pub struct Sweep {
 /// A key, with its dump from the source and with how the target differs.
 pub struct Compared {
     pub key: Key,
-    pub result: Step<(Dump, Option<&'static str>)>,
+    pub result: Step<(Dump, Option<Difference>)>,
 }
 
 impl Sweep {
