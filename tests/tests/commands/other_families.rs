@@ -10,7 +10,7 @@ use std::time::Duration;
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, follow, info, server, wait_in_sync, Stream};
-use ringslot_tests::server::{Server, TempDir};
+use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::tools::run_ok;
 use ringslot_tests::{wait, with_peers};
 
@@ -133,6 +133,21 @@ fn replicas_that_wait_together_each_get_a_snapshot_in_their_format() {
     for (socket, header) in replicas.map(|(options, header)| (ask_for_snapshot(&primary, options), header)) {
         assert_eq!(header_of_snapshot(socket), header);
     }
+}
+
+#[test]
+fn a_full_sync_that_cannot_carry_the_expiry_of_all_fields_is_given_up() {
+    let primary = Setup::subject(1).with("repl-diskless-sync-delay", "0").start();
+    // Each time needs a command of its own, which repeats the key.
+    let (mut client, key) = (primary.client(), "k".repeat(200_000));
+    for field in 0..100 {
+        let (at, field) = ((LATER + field).to_string(), field.to_string());
+        assert_eq!(client.call(&["HSETEX", &key, "PXAT", &at, "FIELDS", "1", &field, "v"]).integer(), 1);
+    }
+    let mut replica = ask_for_snapshot(&primary, "capa psync2");
+    primary.await_log("too many hash fields expire");
+    replica.read_to_end(&mut Vec::new()).expect("the link is closed");
+    assert_eq!(header_of_snapshot(ask_for_snapshot(&primary, "capa rdb12")), "REDIS0012");
 }
 
 #[test]

@@ -6,8 +6,8 @@
 //!
 //! 1. The commands are logged in the turn that writes the hash, before any that changes it. So the replica has the same
 //!    fields when they come.
-//! 2. They wait with the stream while the snapshot is sent. [`MOST`] bounds them, so that a replica is not given up for
-//!    its output; what is beyond stays without times there.
+//! 2. They wait with the stream while the snapshot is sent. [`MOST`] bounds them, because all replicas and the AOF get
+//!    them. Beyond that the full sync is given up, or the replica would keep fields for ever.
 
 use super::writer::SnapshotFormat;
 use commands::dump::portable::expiry_commands;
@@ -24,6 +24,7 @@ pub(super) struct Expiries {
     commands: Vec<(u16, Vec<u8>)>,
     /// How many more bytes there may be.
     left: usize,
+    is_exhausted: bool,
 }
 
 impl Expiries {
@@ -45,8 +46,10 @@ impl Expiries {
     /// Takes out the allowance of a slice that leaves, while so many unfinished ones stay.
     pub fn split_allowance(&mut self, staying: usize) -> usize {
         let bytes = self.left / (staying + 1);
+        // No allowance at all would mean that the slice needs none.
+        let least = self.left.min(1);
         self.left -= bytes;
-        bytes
+        bytes.max(least)
     }
 
     /// Notes all fields of a value that expire.
@@ -67,8 +70,14 @@ impl Expiries {
             let mut command = Vec::new();
             write_command(&mut command, words);
             self.left = self.left.saturating_sub(command.len());
+            self.is_exhausted |= self.left == 0;
             self.commands.push((db, command));
         })
+    }
+
+    /// Returns whether the allowance is used up, so that times may be missing.
+    pub fn is_exhausted(&self) -> bool {
+        self.is_exhausted
     }
 
     /// Takes the commands that were noted since the last call.

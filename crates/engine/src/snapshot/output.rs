@@ -254,6 +254,7 @@ impl Output {
 
     fn part_of(&mut self, bytes: Vec<u8>, state: SnapshotState) -> SnapshotPart {
         let (keys, newer) = (std::mem::take(&mut self.keys), std::mem::take(&mut self.newer));
-        SnapshotPart { bytes, keys, newer, state, ..SnapshotPart::default() }
+        let lacks_field_expiry = self.expiries.is_exhausted();
+        SnapshotPart { bytes, keys, newer, lacks_field_expiry, state, ..SnapshotPart::default() }
     }
 }

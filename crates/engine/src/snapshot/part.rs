@@ -17,6 +17,8 @@ pub struct SnapshotPart {
     pub keys: u64,
     /// How many of them need a newer format, whether the snapshot has it or not.
     pub newer: rdb::Newer,
+    /// Whether some expiry times of fields are neither in the snapshot nor in the stream.
+    pub lacks_field_expiry: bool,
     /// Whether this core will send more.
     pub state: SnapshotState,
     /// What has become of the core's slices. Only a part that is [`SnapshotState::Complete`] counts any.

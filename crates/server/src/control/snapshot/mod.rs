@@ -293,6 +293,11 @@ impl Snapshots {
 
     /// Handles a part of the snapshot that a core has written.
     pub fn handle_part(&self, part: SnapshotPart) {
+        if part.lacks_field_expiry && self.open.borrow().as_ref().is_some_and(|open| open.id == part.id) {
+            return self.give_up_full_sync(
+                "too many hash fields expire for a replica before Redis 8 or Valkey 9. Use ringslot mirror or ringslot export",
+            );
+        }
         if let Some(open) = self.open.borrow_mut().as_mut().filter(|open| open.id == part.id) {
             open.overflow.count_in(part.core, part.bytes.len());
             open.joiner.handle_part(part);
