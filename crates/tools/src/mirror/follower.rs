@@ -44,6 +44,8 @@ pub struct Follower<'a> {
     feeding: Feeding,
     shards: Vec<Shard>,
     sweep: Option<Sweep>,
+    /// The slots whose keys were listed for a FLUSHDB since the last survey of the target.
+    flushed: SlotSet,
     definitions: Definitions,
     ending: Option<Ending>,
     report: Report,
@@ -64,6 +66,7 @@ impl<'a> Follower<'a> {
             feeding: Feeding { room, uses_psync: !options.scan },
             shards: Vec::new(),
             sweep: None,
+            flushed: SlotSet::new(),
             definitions: Definitions::new(options.skip_indexes),
             ending: None,
             report,
@@ -181,7 +184,8 @@ impl<'a> Follower<'a> {
             self.marker.handle_loss(&changes.lost);
         }
         // SCAN may miss the keys of a slot that moves.
-        let mut listed = self.copier.tracker.swept().clone();
+        let mut listed = std::mem::replace(&mut self.flushed, SlotSet::new());
+        listed.union_with(self.copier.tracker.swept());
         for slots in self.shards.iter_mut().filter_map(|shard| shard.load()?.handle_survey()) {
             listed.union_with(slots);
         }
@@ -242,7 +246,10 @@ impl<'a> Follower<'a> {
             }
             if let Some(seen) = shard.follow(&mut self.copier, awaits_survey)? {
                 (has_worked, self.writes) = (true, self.writes + seen.writes);
-                if seen.has_definitions {
+                if seen.has_flush {
+                    self.flushed.union_with(shard.slots());
+                }
+                if seen.has_definitions || seen.has_flush {
                     self.definitions_at = self.definitions_at.min(Instant::now() + SURVEY_EVERY);
                 }
                 if let Some((ending, key)) = self.ending.as_mut().zip(seen.written) {
@@ -311,10 +318,8 @@ impl<'a> Follower<'a> {
         for Compared { key, result } in compared {
             match result {
                 Ok((dump, Some(difference))) => {
-                    // If a source sends no events, only differences show its writers.
-                    if let Some(ending) =
-                        self.ending.as_mut().filter(|_| self.writes == 0 && difference != Difference::Slight)
-                    {
+                    // Only differences show the writers whose commands cause no events.
+                    if let Some(ending) = self.ending.as_mut().filter(|_| difference != Difference::Slight) {
                         ending.handle_write(key.clone(), Instant::now());
                     }
                     self.copier.write_dump(key, dump)?;

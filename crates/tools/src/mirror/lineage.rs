@@ -1,6 +1,6 @@
 //! Keeps a source that has lost its data from emptying the target.
 //!
-//! A primary is trusted as long as it is the same process, or a replica of that process which was promoted. The keys of any other
+//! A primary is trusted as long as it continues the history that the mirror has followed, without a restart. The keys of any other
 //! primary are counted first. A restarted server is seldom quite empty, because its clients write at once.
 
 use super::fault::{Fault, Step};
@@ -23,6 +23,7 @@ pub struct Lineage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ancestor {
     run_id: String,
+    /// Empty while the node has no backlog, because it takes a new id with its first replica.
     replication_id: String,
     slots: String,
 }
@@ -31,7 +32,10 @@ impl Lineage {
     pub fn of(source: &Side, now_ms: u64) -> Lineage {
         let primaries = source.nodes().iter().filter(|node| !node.slots.is_empty()).map(|node| Ancestor {
             run_id: node.id.clone(),
-            replication_id: node.info.replication_id().to_owned(),
+            replication_id: match node.info.text("repl_backlog_active") {
+                "0" => String::new(),
+                _ => node.info.replication_id().to_owned(),
+            },
             slots: ranges(&node.slots),
         });
         Lineage { primaries: primaries.collect(), seen_ms: now_ms }
@@ -43,9 +47,14 @@ impl Lineage {
             // A node that has started from a snapshot has its replication id, too.
             let started_ms =
                 || now_ms.saturating_sub(node.info.number("uptime_in_seconds").saturating_mul(1000));
-            let was_promoted =
-                || node.info.text("master_replid2") == old.replication_id && started_ms() < self.seen_ms;
-            node.id == old.run_id || !old.replication_id.is_empty() && was_promoted()
+            let (is_same, former) = (node.id == old.run_id, node.info.text("master_replid2"));
+            match old.replication_id.as_str() {
+                "" => is_same && former.bytes().all(|digit| digit == b'0'),
+                id => {
+                    is_same && node.info.replication_id() == id
+                        || former == id && (is_same || started_ms() < self.seen_ms)
+                }
+            }
         };
         let unknown =
             source.nodes().iter().filter(|node| !self.primaries.iter().any(|old| is_heir(node, old)));

@@ -12,7 +12,7 @@ use super::nodes::{Listing, Side};
 use crate::restore::payloads::now_ms;
 use resp::Response;
 use serde::{Deserialize, Serialize};
-use slot::SlotSet;
+use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 
@@ -30,9 +30,20 @@ pub struct Marker {
     pub lineage: Lineage,
     /// The libraries and indexes that the source has had. Only these are deleted when it has them no more.
     pub definitions: BTreeSet<String>,
-    /// Whether the target may lack the marker of this run without anybody's doing.
     #[serde(skip)]
-    may_be_missing: bool,
+    claim: Claim,
+}
+
+/// What this run expects to find in the key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Claim {
+    /// This run has not written the key yet, or has deleted it.
+    #[default]
+    Unwritten,
+    Held,
+    /// The key's node has restarted or was replaced. That node may be empty, or have the key of an earlier run. If it has only
+    /// other keys, it is not ours.
+    Shaken,
 }
 
 pub fn is_its_key(database: u64, name: &[u8]) -> bool {
@@ -47,8 +58,12 @@ pub fn in_source() -> Fault {
     ))
 }
 
+fn its_slot() -> Slot {
+    slot::slot_of(KEY.as_bytes())
+}
+
 fn call(side: &mut Side, args: &[&str]) -> Step<Response> {
-    side.ask(side.home(slot::slot_of(KEY.as_bytes())), 0, args)
+    side.ask(side.home(its_slot()), 0, args)
 }
 
 fn parse(json: &[u8]) -> Step<Marker> {
@@ -85,29 +100,32 @@ impl Marker {
             }
             None => Marker::default(),
         };
-        Ok(Marker { version: VERSION, source: name, run, may_be_missing: true, ..earlier })
+        Ok(Marker { version: VERSION, source: name, run, ..earlier })
     }
 
     /// Notes that these slots of the target may have lost writes.
     pub fn handle_loss(&mut self, slots: &SlotSet) {
-        self.may_be_missing |= slots.contains(slot::slot_of(KEY.as_bytes()));
+        if self.claim == Claim::Held && slots.contains(its_slot()) {
+            self.claim = Claim::Shaken;
+        }
     }
 
     /// Brings the key up to date. Fails if the target does not belong to this run any more.
     pub fn keep(&mut self, target: &mut Side) -> Step {
+        let has_keys = target.nodes()[target.home(its_slot())].keys > 0;
         let is_outdated = match read(target)? {
             Some(found) if found.run == self.run => {
                 found.lineage.primaries != self.lineage.primaries || found.definitions != self.definitions
             }
-            Some(found) if found.run > self.run || !self.may_be_missing => {
+            Some(found) if found.run > self.run || found.source != self.source && self.claim == Claim::Shaken || self.claim == Claim::Held => {
                 return Err(Fault::Fatal(format!(
                     "Another mirror, from {:?}, has taken the target over.",
                     found.source
                 )))
             }
-            None if !self.may_be_missing => {
+            None if self.claim == Claim::Held || self.claim == Claim::Shaken && has_keys => {
                 return Err(Fault::Fatal(format!(
-                    "The key {KEY} was deleted or evicted in the target, so the mirror stops."
+                    "The key {KEY} was deleted or evicted, or the target is another server. So the mirror stops."
                 )))
             }
             _ => true,
@@ -115,13 +133,13 @@ impl Marker {
         if is_outdated {
             call(target, &["SET", KEY, &serde_json::to_string(self).expect("a marker is plain data")])?;
         }
-        self.may_be_missing = false;
+        self.claim = Claim::Held;
         target.close_other_writers()
     }
 
     /// Deletes the key, also in the replicas, so that no failover brings it back.
     pub fn remove(&mut self, target: &mut Side) -> Step {
-        self.may_be_missing = true;
+        self.claim = Claim::Unwritten;
         call(target, &["DEL", KEY])?;
         target.await_replicas()
     }

@@ -59,3 +59,13 @@ fn a_standby_belongs_to_its_source_until_the_marker_is_deleted() {
     start(&source).fails_with(&["--replace"]);
     assert_eq!(run(&target, "GET n").text(), "own");
 }
+
+#[test]
+fn the_end_notices_a_write_that_causes_no_event() {
+    let (source, target) = pair();
+    run(&source, "CONFIG SET notify-keyspace-events El");
+    let mirror = Mirror::between(&source, &target, &["--scan"]).following();
+    run(&source, "RPUSH seen 1; INCR unseen");
+    assert_eq!(mirror.finish().matches("The last comparison begins").count(), 2);
+    assert_eq!(run(&target, "GET unseen").text(), "1");
+}

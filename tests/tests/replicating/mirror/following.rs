@@ -244,3 +244,26 @@ fn what_a_stalled_target_has_not_taken_waits_on_disk() {
     await_equal(&mut mirror, &[&source], &[&target]);
     assert_eq!(count(&mut client, "stats", "sync_full"), 1);
 }
+
+#[test]
+fn a_failover_of_the_source_does_not_choose_the_tool() {
+    let ((source, target), replica) = (pair(), setup().start());
+    let mut mirror = Mirror::between(&source, &target, &[]).following();
+    follow(&mut replica.client(), source.port());
+    assert_eq!(run(&source, "SET a 1; WAIT 2 0").integer(), 2);
+    mirror.await_state("following");
+    run(&source, "FAILOVER");
+    mirror.until("the replica is promoted", |_| {
+        (run(&replica, "ROLE").items()[0].text() == "master").then_some(()).ok_or("still a replica".into())
+    });
+}
+
+#[test]
+fn a_flush_of_one_database_needs_no_dump_of_the_others() {
+    let (source, target) = pair();
+    run(&source, "DEBUG POPULATE 50; SELECT 5; MSET gone 1 n 7; ACL SETUSER default -dump");
+    let mut mirror = Mirror::between(&source, &target, &[]).following();
+    run(&source, "SELECT 5; MULTI; INCR n; FLUSHDB; INCR n; EXEC");
+    await_equal(&mut mirror, &[&source], &[&target]);
+    mirror.finish();
+}

@@ -1,8 +1,9 @@
 //! What the tool refuses, what stops it, and what `--compare` finds.
 
 use ringslot_tests::mirror::{Mirror, MARKER};
+use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::count;
+use ringslot_tests::replicas::{count, follow, wait_in_sync};
 use ringslot_tests::server::Server;
 
 use super::cluster::Cluster;
@@ -148,4 +149,28 @@ fn a_comparison_names_each_kind_of_difference_and_writes_nothing() {
     assert_eq!(equal.code, 0, "{}", equal.text);
     load_library(&source, "shop", 1);
     compare().fails_with(&["shop"]);
+}
+
+#[test]
+fn a_source_that_was_emptied_as_a_replica_needs_allow_empty() {
+    let ((source, target), empty) = (pair(), setup().start());
+    run(&source, "DEBUG POPULATE 50");
+    let mirror = Mirror::between(&source, &target, &[]).following();
+    follow(&mut source.client(), empty.port());
+    wait_in_sync(&mut empty.client(), &mut source.client());
+    run(&source, "REPLICAOF NO ONE");
+    mirror.fails_with(&["--allow-empty"]);
+    assert_eq!(run(&target, "KEYS key:*").items().len(), 50);
+}
+
+#[test]
+fn a_target_that_comes_back_with_other_keys_is_left_alone() {
+    let (source, target) = pair();
+    let mirror = Mirror::between(&source, &target, &[]).following();
+    freeze(mirror.pid());
+    let target = target.crash().start_again();
+    run(&target, "SET own 1");
+    thaw(mirror.pid());
+    mirror.fails_with(&[MARKER]);
+    assert_eq!(run(&target, "GET own").text(), "1");
 }

@@ -1,7 +1,10 @@
 //! A thread that receives the changes of one primary into spools: as a replica, or as a subscriber of keyspace events.
 //!
-//! The source counts a feed as a replica in WAIT, and may choose it in FAILOVER. So a feed acknowledges no more than the slowest real
-//! replica has. It has to acknowledge that much, because SHUTDOWN and slot migrations wait for all replicas.
+//! The source counts a feed as a replica:
+//!
+//! 1. A feed acknowledges no more than the slowest real replica has, so that WAIT does not answer early.
+//! 2. Outside of a cluster, a feed withholds the last byte, because FAILOVER hands over to the first replica that has everything.
+//! 3. A feed has to acknowledge the rest, and that byte during SHUTDOWN, because SHUTDOWN and slot migrations wait for all replicas.
 
 use super::spool::{Room, Spool};
 use crate::client::{Address, Client, Login, ANSWER_WITHIN};
@@ -130,7 +133,7 @@ impl Reader {
             if is_online && acknowledged_at.elapsed() >= TICK {
                 if acknowledged < offset {
                     acknowledged =
-                        self.slowest_replica(&mut observer).unwrap_or(0).clamp(acknowledged, offset);
+                        self.may_acknowledge(offset, &mut observer).unwrap_or(0).clamp(acknowledged, offset);
                 }
                 client.send(&acknowledgement(acknowledged, None, None))?;
                 acknowledged_at = Instant::now();
@@ -164,13 +167,15 @@ impl Reader {
         }
     }
 
-    /// Returns the offset that all real replicas have, by a second connection.
-    fn slowest_replica(&self, observer: &mut Option<Client>) -> Step<u64> {
+    /// Returns how much of the received stream the rules allow to acknowledge. `observer` is a second connection.
+    fn may_acknowledge(&self, received: u64, observer: &mut Option<Client>) -> Step<u64> {
         let connect = || Client::connect_within(&self.address, &self.login, HEARTBEAT);
         let mut client = observer.take().map_or_else(connect, Ok)?;
-        let info = Info(client.text(&["INFO", "replication"])?);
+        let info = Info(client.text(&["INFO"])?);
         *observer = Some(client);
-        Ok(info.replica_offsets().min().unwrap_or(u64::MAX))
+        let withholds =
+            info.number("cluster_enabled") == 0 && info.text("shutdown_in_milliseconds").is_empty();
+        Ok(info.replica_offsets().fold(received - u64::from(withholds), u64::min))
     }
 
     /// Receives events until that fails.

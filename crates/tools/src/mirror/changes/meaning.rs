@@ -12,6 +12,10 @@ pub enum Meaning<'a> {
     Select(u64),
     Multi,
     Exec,
+    /// The selected database was emptied, or all of them.
+    Flush {
+        is_of_all: bool,
+    },
     /// Any key of these slots may have changed.
     Slots(Box<SlotSet>),
     /// Functions or indexes have changed.
@@ -52,7 +56,8 @@ pub fn of_command(args: Args<'_>) -> Meaning<'_> {
         b"multi" => Meaning::Multi,
         b"exec" => Meaning::Exec,
         b"select" => number(args.try_get(1)).map_or(Meaning::Unknown, Meaning::Select),
-        b"flushall" | b"flushdb" | b"swapdb" | b"sflush" => slots(None),
+        name @ (b"flushall" | b"flushdb") => Meaning::Flush { is_of_all: name == b"flushall" },
+        b"swapdb" | b"sflush" => slots(None),
         b"trimslots" => {
             slots((3..args.len()).step_by(2).map(|at| SlotRange::new(slot(at)?, slot(at + 1)?)).collect())
         }
@@ -101,6 +106,14 @@ impl<'a> Write<'a> {
             "mset" | "msetnx" if self.args.len() % 2 == 1 => Some((b"SET", 2)),
             _ => None,
         }
+    }
+
+    /// Returns whether the reply has elements of a value, so that it may be much longer than the command.
+    pub fn returns_elements(self) -> bool {
+        matches!(
+            self.row.name,
+            "lpop" | "rpop" | "lmove" | "rpoplpush" | "zpopmin" | "zpopmax" | "json.arrpop"
+        )
     }
 
     /// Returns whether the result does not depend on the old value.

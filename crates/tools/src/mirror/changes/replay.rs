@@ -11,11 +11,14 @@ use super::stream::Commands;
 use crate::mirror::fault::{Fault, Step};
 use crate::mirror::key::Key;
 use crate::mirror::marker;
-use crate::mirror::nodes::{Pipeline, Side};
+use crate::mirror::nodes::{Listing, Pipeline, Side};
 use crate::mirror::tracker::{Tracker, Verdict};
 use resp::{write_command, Response};
 use slot::{Slot, SlotSet};
 use std::time::Instant;
+
+/// How many replies with elements may wait in the output buffers of the target, where they count for its `maxmemory`.
+const LONG_REPLIES: usize = 500;
 
 /// What a batch is replayed with.
 pub struct Replay<'a> {
@@ -36,6 +39,7 @@ pub struct Seen {
     /// A key that a client of the source has written.
     pub written: Option<Key>,
     pub has_definitions: bool,
+    pub has_flush: bool,
 }
 
 /// Keys with the same place can be in one command or transaction of the target.
@@ -67,6 +71,7 @@ struct Outgoing<'c> {
     is_in_transaction: bool,
     /// The place of the transaction that is open in the pipeline.
     open: Option<Place>,
+    long_replies: usize,
 }
 
 impl<'c> Outgoing<'c> {
@@ -75,6 +80,12 @@ impl<'c> Outgoing<'c> {
             self.pipeline.begin(place.node, place.database);
         }
         self.pipeline.push(place.node, place.database, tag)
+    }
+
+    /// Takes the commands out. An open transaction goes on as another one.
+    fn take(&mut self) -> Pipeline<Tag<'c>> {
+        (self.open, self.long_replies) = (None, 0);
+        std::mem::take(&mut self.pipeline)
     }
 
     fn end_transaction(&mut self) {
@@ -103,6 +114,9 @@ impl Replay<'_> {
     pub fn commands(mut self, commands: &Commands, database: &mut u64) -> Step<Seen> {
         let (mut outgoing, mut seen) = (Outgoing::default(), Seen::default());
         for index in 0..commands.count() {
+            if outgoing.long_replies >= LONG_REPLIES && !outgoing.is_in_transaction {
+                self.send(outgoing.take());
+            }
             let args = commands.args(index);
             match meaning::of_command(args) {
                 Meaning::Write(write) => {
@@ -116,6 +130,11 @@ impl Replay<'_> {
                 Meaning::Select(selected) => *database = selected,
                 Meaning::Multi => outgoing.is_in_transaction = true,
                 Meaning::Exec => outgoing.end_transaction(),
+                Meaning::Flush { is_of_all } => {
+                    self.send(outgoing.take());
+                    self.flush((!is_of_all).then_some(*database), commands.offset(index));
+                    seen.has_flush = true;
+                }
                 Meaning::Slots(mut slots) => {
                     slots.intersect_with(self.slots);
                     self.tracker.doubt_slots(&slots);
@@ -135,13 +154,43 @@ impl Replay<'_> {
         Ok(seen)
     }
 
+    /// Replays FLUSHDB or FLUSHALL key by key, because the target's nodes also have the keys of other shards and of later dumps.
+    fn flush(&mut self, database: Option<u64>, offset: u64) {
+        let mut listing = Listing::new(self.target, self.slots).of_database(database);
+        while let Some(page) = listing.next_page(self.target).transpose() {
+            let Ok(keys) = page else { return self.tracker.doubt_slots(self.slots) };
+            let mut outgoing = Outgoing::default();
+            keys.iter()
+                .for_each(|key| self.plan_part(key.database, offset, &[b"UNLINK", &key.name], &mut outgoing));
+            self.send(outgoing.pipeline);
+        }
+    }
+
+    /// Plans a command that overwrites or deletes the key in its first argument.
+    fn plan_part<'c>(
+        &mut self,
+        database: u64,
+        offset: u64,
+        command: &[&'c [u8]],
+        outgoing: &mut Outgoing<'c>,
+    ) {
+        let name = command[1];
+        match self.judge(database, name, offset) {
+            (Verdict::Replay, place) => {
+                write_command(outgoing.push(place, Tag::Part(database, name)), command)
+            }
+            (Verdict::Skip, _) => {}
+            (Verdict::Dump, _) => self.tracker.doubt_key(Key::new(database, name)),
+        }
+    }
+
     /// Returns the verdict for a key, and its place in the target.
-    fn judge(&self, sent: Sent<'_>, name: &[u8]) -> (Verdict, Place) {
-        let (slot, database) = (slot::slot_of(name), sent.database);
+    fn judge(&self, database: u64, name: &[u8], offset: u64) -> (Verdict, Place) {
+        let slot = slot::slot_of(name);
         let verdict = match self.slots.contains(slot) {
             false => Verdict::Skip,
             true if marker::is_its_key(database, name) => Verdict::Dump,
-            true => self.tracker.verdict(slot, database, name, sent.offset),
+            true => self.tracker.verdict(slot, database, name, offset),
         };
         let node = self.target.home(slot);
         (verdict, Place { node, database, slot: (!self.target.nodes()[node].crosses_slots).then_some(slot) })
@@ -151,28 +200,21 @@ impl Replay<'_> {
         let write = sent.write;
         let (mut first, mut are_alike, mut are_skipped) = (None, true, true);
         write.for_each_key(|name, _| {
-            let judged = self.judge(sent, name);
+            let judged = self.judge(sent.database, name, sent.offset);
             are_alike &= *first.get_or_insert(judged) == judged;
             are_skipped &= judged.0 == Verdict::Skip;
         });
         match (first, write.divided()) {
             _ if are_skipped && write.other_database().is_none() => {}
             (Some((Verdict::Replay, place)), _) if are_alike && self.can_take(place, write) => {
+                outgoing.long_replies += usize::from(write.returns_elements());
                 self.watch_expiry(write, place, outgoing);
                 outgoing.push(place, Tag::Whole(sent)).extend_from_slice(bytes);
             }
             (_, Some((command, width))) => {
                 for at in (1..write.args.len()).step_by(width) {
-                    let name = write.args.get(at);
-                    let part = [command, name, write.args.get(at + width - 1)];
-                    match self.judge(sent, name) {
-                        (Verdict::Replay, place) => write_command(
-                            outgoing.push(place, Tag::Part(sent.database, name)),
-                            &part[..=width],
-                        ),
-                        (Verdict::Skip, _) => {}
-                        (Verdict::Dump, _) => self.tracker.doubt_key(Key::new(sent.database, name)),
-                    }
+                    let part = [command, write.args.get(at), write.args.get(at + width - 1)];
+                    self.plan_part(sent.database, sent.offset, &part[..=width], outgoing);
                 }
             }
             _ => doubt_results(self.tracker, self.slots, sent),
@@ -202,7 +244,7 @@ impl Replay<'_> {
     }
 
     /// Sends the commands, and judges their replies.
-    fn send(self, pipeline: Pipeline<Tag<'_>>) {
+    fn send(&mut self, pipeline: Pipeline<Tag<'_>>) {
         let Replay { target, tracker, expiries, slots, since_ms, .. } = self;
         // The shortest time to live among the keys of the next write.
         let mut shortest_ms: Option<i64> = None;
@@ -224,7 +266,7 @@ impl Replay<'_> {
                     shortest_ms.take().is_some_and(|ms| ms <= began.elapsed().as_millis() as i64 + 2)
                         || matches!(reply, Response::Error(_))
                         || write.may_have_missed_field(&reply)
-                            && expiries.may_expire_after(write.args.get(1), Part::Field, since_ms);
+                            && expiries.may_expire_after(write.args.get(1), Part::Field, *since_ms);
                 if has_doubts {
                     write.for_each_key(|name, _| {
                         is_in_doubt |=

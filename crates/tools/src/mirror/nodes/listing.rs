@@ -11,6 +11,7 @@ use slot::SlotSet;
 
 pub struct Listing {
     slots: SlotSet,
+    only_database: Option<u64>,
     /// The ids of the nodes that are left. The last one is being listed.
     nodes: Vec<String>,
     /// The same for the databases of that node, once they are known.
@@ -22,7 +23,12 @@ impl Listing {
     pub fn new(side: &Side, slots: &SlotSet) -> Listing {
         let nodes = side.nodes().iter().filter(|node| node.slots.intersects(slots));
         let nodes = nodes.map(|node| node.id.clone()).collect();
-        Listing { slots: slots.clone(), nodes, databases: None, cursor: b"0".into() }
+        Listing { slots: slots.clone(), only_database: None, nodes, databases: None, cursor: b"0".into() }
+    }
+
+    /// Limits the list to a database, if one is given.
+    pub fn of_database(self, only_database: Option<u64>) -> Listing {
+        Listing { only_database, ..self }
     }
 
     /// Returns the next keys, which may be none, or `None` at the end. After a fault, the same page is tried again.
@@ -37,7 +43,12 @@ impl Listing {
                 // Some managed servers name no databases.
                 let info = Info::of(&text);
                 let others = info.databases().map(|(database, _)| database).filter(|&database| database != 0);
-                self.databases = Some(others.chain([0]).collect());
+                self.databases = Some(
+                    others
+                        .chain([0])
+                        .filter(|&one| self.only_database.is_none_or(|only| only == one))
+                        .collect(),
+                );
             }
             (Some(node), Some(databases)) if !databases.is_empty() => {
                 let database = databases[databases.len() - 1];

@@ -33,7 +33,7 @@ pub struct Node {
     pub address: Address,
     pub slots: SlotSet,
     pub info: Info,
-    keys: u64,
+    pub keys: u64,
     pub formats: Formats,
     pub limits: Limits,
     pub is_ringslot: bool,
