@@ -257,7 +257,7 @@ impl<'a> Follower<'a> {
                 }
             }
             if self.copier.tracker.due_keys() > 0 && self.can_dump() {
-                self.copier.copy_due(&mut self.source)?;
+                self.copier.copy_due(&mut self.source, !self.shards.iter().all(Shard::uses_events))?;
             }
         }
         Ok(has_worked)

@@ -18,8 +18,9 @@ use slot::SlotSet;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// The least time between two connections.
+/// The least time between two connections. Each snapshot that breaks doubles it, because the source forks for each.
 const RECONNECT_AFTER: Duration = Duration::from_secs(1);
+const RECONNECT_AT_LATEST: Duration = Duration::from_secs(64);
 /// How many surveys are remembered while the stream is behind them.
 const MARKS: usize = 1024;
 /// A command may judge expiry by a time that is so much older than an INFO before it, as in a script on another core.
@@ -50,6 +51,7 @@ pub struct Shard {
     /// The slots that it has had since the feed was opened, and so in the snapshot.
     kept_slots: SlotSet,
     feed: Feed,
+    reconnect_after: Duration,
     opened: Instant,
     stage: Stage,
     history: Option<ReplicationId>,
@@ -95,6 +97,7 @@ impl Shard {
             slots: resting_slots(source, node),
             kept_slots: resting_slots(source, node),
             feed: feeding.open(source, node, None),
+            reconnect_after: RECONNECT_AFTER,
             opened: Instant::now(),
             stage: Stage::Connecting,
             history: None,
@@ -213,11 +216,15 @@ impl Shard {
     /// Opens another feed, once all is done that the old one has brought.
     fn reconnect(&mut self, source: &Side, node: &Node, feeding: &Feeding, tracker: &mut Tracker) {
         match self.stage {
-            _ if self.opened.elapsed() < RECONNECT_AFTER => return,
+            _ if self.opened.elapsed() < self.reconnect_after => return,
             Stage::Stream if self.feed.received().stream.waiting() > 0 => return,
             Stage::Snapshot(_) if self.feed.received().has_whole_snapshot => return,
             Stage::Stream => tracker.handle_failover(&self.slots, self.stream.offset),
-            Stage::Snapshot(_) | Stage::Events => self.begin_anew(None, 0, tracker),
+            Stage::Snapshot(_) => {
+                self.reconnect_after = RECONNECT_AT_LATEST.min(self.reconnect_after * 2);
+                self.begin_anew(None, 0, tracker);
+            }
+            Stage::Events => self.begin_anew(None, 0, tracker),
             Stage::Connecting => {}
         }
         self.stream = Stream::at(self.stream.offset, self.stream.database);
@@ -263,7 +270,7 @@ impl Shard {
         let load = load.get_or_insert_with(|| Box::new(Load::begin(&self.kept_slots, copier)));
         let has_worked = load.step(&self.feed, copier, room)?;
         if load.is_done() {
-            self.stage = Stage::Stream;
+            (self.stage, self.reconnect_after) = (Stage::Stream, RECONNECT_AFTER);
         }
         Ok(has_worked)
     }

@@ -94,7 +94,7 @@ impl<'a> Write<'a> {
         });
     }
 
-    /// Returns whether expiry and eviction cause this command, so that it shows no writer.
+    /// Returns whether expiry causes this command, too.
     pub fn is_deletion(self) -> bool {
         matches!(self.row.name, "del" | "unlink" | "hdel")
     }
@@ -181,6 +181,17 @@ impl<'a> Write<'a> {
             ) => fields.iter().any(|field| matches!(field, Response::Integer(-2) | Response::Null)),
             ("hsetex", _) => self.option(2, &["KEEPTTL", "FXX", "XX"]).is_some(),
             (name, _) => name == "hincrbyfloat",
+        }
+    }
+
+    /// Returns whether the target's reply shows that it has not done what the source has.
+    pub fn has_failed(self, reply: &Response) -> bool {
+        match reply {
+            // XNACK is replicated as XCLAIM without a consumer. From a client, that drops a pending entry whose message is deleted.
+            Response::Array(ids) => {
+                ids.is_empty() && self.row.name == "xclaim" && self.args.get(3).is_empty()
+            }
+            _ => matches!(reply, Response::Error(_)),
         }
     }
 

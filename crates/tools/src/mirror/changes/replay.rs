@@ -102,7 +102,7 @@ impl Replay<'_> {
             (0..events.count()).filter_map(|index| meaning::of_event(events.args(index)))
         {
             seen.writes += 1;
-            if !is_deletion {
+            if self.shows_writer(&key.name, is_deletion) {
                 seen.written.get_or_insert_with(|| key.clone());
             }
             doubt(self.tracker, self.slots, key);
@@ -121,7 +121,7 @@ impl Replay<'_> {
             match meaning::of_command(args) {
                 Meaning::Write(write) => {
                     seen.writes += 1;
-                    if seen.written.is_none() && !write.is_deletion() {
+                    if seen.written.is_none() && self.shows_writer(args.get(1), write.is_deletion()) {
                         write.for_each_key(|name, _| seen.written = Some(Key::new(*database, name)));
                     }
                     let sent = Sent { write, database: *database, offset: commands.offset(index) };
@@ -152,6 +152,11 @@ impl Replay<'_> {
         }
         self.send(outgoing.pipeline);
         Ok(seen)
+    }
+
+    /// Returns whether a change must have come from a client, and not from expiry.
+    fn shows_writer(&self, name: &[u8], is_deletion: bool) -> bool {
+        !is_deletion || !self.expiries.may_expire_after(name, Part::Key, 0)
     }
 
     /// Replays FLUSHDB or FLUSHALL key by key, because the target's nodes also have the keys of other shards and of later dumps.
@@ -264,7 +269,7 @@ impl Replay<'_> {
                 // The key may have expired between PTTL and the write.
                 let mut is_in_doubt =
                     shortest_ms.take().is_some_and(|ms| ms <= began.elapsed().as_millis() as i64 + 2)
-                        || matches!(reply, Response::Error(_))
+                        || write.has_failed(&reply)
                         || write.may_have_missed_field(&reply)
                             && expiries.may_expire_after(write.args.get(1), Part::Field, *since_ms);
                 if has_doubts {

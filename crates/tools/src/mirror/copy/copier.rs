@@ -60,15 +60,16 @@ impl Copier {
     }
 
     /// Dumps the keys that are due, and restores them.
-    pub fn copy_due(&mut self, source: &mut Side) -> Step {
+    pub fn copy_due(&mut self, source: &mut Side, needs_offsets: bool) -> Step {
         let began_ms = self.clock_ms();
         while source.trouble().or(self.target.trouble()).is_none() {
             let due = self.tracker.poll_due(began_ms, DUE_AT_ONCE);
             if due.is_empty() {
                 break;
             }
-            for keys in dumps::portions(due, &mut [source]) {
-                for (dump, key) in dumps::read(source, &keys).into_iter().zip(keys) {
+            for mut portion in dumps::portions(due, &mut [source]) {
+                portion.has_large &= needs_offsets;
+                for (dump, key) in dumps::read_exactly(source, portion) {
                     match dump {
                         Ok(dump) => {
                             let rests_until_ms = self.clock_ms() + 1 + dump.bytes as u64 / BYTES_PER_MS;
@@ -187,7 +188,11 @@ impl Copier {
     }
 
     fn handle_refusal(&mut self, key: Key, error: &str) -> Step {
-        match Fault::of_reply(format_args!("Cannot carry {key}, because the target refuses it"), error) {
+        let why = match error.contains("payload version") || error.contains("Bad data format") {
+            true => "lacks its type or a feature of its value",
+            false => "refuses it",
+        };
+        match Fault::of_reply(format_args!("Cannot carry {key}, because the target {why}"), error) {
             Fault::Passing(_) => self.retry(key),
             fatal => return Err(fatal),
         }

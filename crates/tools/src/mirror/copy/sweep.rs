@@ -1,6 +1,6 @@
 //! Compares all keys of some slots: first those that the source lists, and then those that only the target has.
 
-use super::dumps::{self, Dump};
+use super::dumps::{self, Dump, Portion};
 use super::equality::{difference, Difference};
 use crate::mirror::fault::Step;
 use crate::mirror::key::Key;
@@ -13,7 +13,7 @@ pub struct Sweep {
     of_source: Listing,
     of_target: Listing,
     /// The keys that are listed and not compared yet.
-    portions: Vec<Vec<Key>>,
+    portions: Vec<Portion>,
 }
 
 /// A key, with its dump from the source and with how the target differs.
@@ -48,7 +48,7 @@ impl Sweep {
             };
             self.portions = dumps::portions(keys, &mut [source, target]);
         }
-        let mut keys = self.portions.pop().unwrap_or_default();
+        let mut keys = self.portions.pop().unwrap_or_default().keys;
         keys.retain(|key| slots.contains(key.slot()));
         let pairs = dumps::read(source, &keys).into_iter().zip(dumps::read(target, &keys));
         let now_ms = now_ms();

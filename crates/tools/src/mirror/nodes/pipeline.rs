@@ -107,8 +107,13 @@ impl<T> Pipeline<T> {
                 (Awaited::Exec(tags), Response::Array(replies)) if replies.len() == tags.len() => {
                     tags.into_iter().zip(replies).for_each(|(tag, reply)| each(tag, reply))
                 }
-                (Awaited::Exec(tags), _) => {
-                    tags.into_iter().for_each(|tag| each(tag, Response::Error("EXECABORT".into())))
+                (Awaited::Exec(tags), reply) => {
+                    let error = if reply == Response::Null {
+                        "TRYAGAIN a watched key has changed"
+                    } else {
+                        "EXECABORT"
+                    };
+                    tags.into_iter().for_each(|tag| each(tag, Response::Error(error.into())))
                 }
             }
         }
