@@ -190,6 +190,28 @@ impl Client {
         read_any_length(&mut self.stream).map_err(|error| self.lost(&error))
     }
 
+    /// Waits until a reply begins, and sends an empty line each second. After a pause of its clients, Valkey 9.1 may leave the rest of a
+    /// pipeline waiting until more bytes come.
+    pub fn nudge(&mut self) -> Result<(), Box<dyn Error>> {
+        if !self.stream.buffer().is_empty() {
+            return Ok(());
+        }
+        let patience = self.patience;
+        self.set_patience(Duration::from_secs(1))?;
+        for _ in 0..patience.as_secs() {
+            match self.stream.fill_buf() {
+                Err(error)
+                    if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) =>
+                {
+                    self.send(b"\r\n")?
+                }
+                _ => return self.set_patience(patience),
+            }
+        }
+        self.set_patience(patience)?;
+        Err(self.lost(&io::ErrorKind::WouldBlock.into()))
+    }
+
     /// Reads the bytes that come within the patience, and returns how many they are.
     pub fn receive(&mut self, into: &mut [u8]) -> Result<usize, Box<dyn Error>> {
         match self.stream.read(into) {

@@ -70,7 +70,7 @@ pub struct Options {
     /// Allow a target that is not empty, and delete there what the source does not have
     #[arg(long)]
     replace: bool,
-    /// Begin even if the source has less than half of the target's keys
+    /// Begin even if the source seems to have lost data that the target has
     #[arg(long)]
     allow_empty: bool,
     /// Use SCAN, DUMP and keyspace events, and do not try PSYNC

@@ -8,6 +8,7 @@ mod load;
 mod sweep;
 
 pub use copier::Copier;
+pub use dumps::ask_each;
 pub use equality::Difference;
 pub use load::Load;
 pub use sweep::{Compared, Sweep};

@@ -18,7 +18,6 @@ use super::report::{say, Progress, Report};
 use super::shard::{Feeding, Shard};
 use super::Options;
 use crate::members::ranges;
-use crate::restore::payloads::now_ms;
 use slot::SlotSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
@@ -116,9 +115,9 @@ impl<'a> Follower<'a> {
         source.refuse_same(target)?;
         self.marker = Marker::new(source, target, self.options.replace)?;
         if !self.options.allow_empty {
-            self.marker.lineage.check(source, target, now_ms())?;
+            self.marker.lineage.check(source, target)?;
         }
-        self.marker.lineage = Lineage::of(source, now_ms());
+        self.marker.lineage = Lineage::of(source);
         Ok(())
     }
 
@@ -197,8 +196,13 @@ impl<'a> Follower<'a> {
     fn survey_source(&mut self) -> Step {
         let began = Instant::now();
         self.source.survey()?;
-        self.marker.lineage.check(&mut self.source, &mut self.copier.target, now_ms())?;
-        self.marker.lineage = Lineage::of(&self.source, now_ms());
+        // The source's name or address may have been given to the target.
+        self.source.refuse_same(&self.copier.target)?;
+        match self.marker.lineage.check(&mut self.source, &mut self.copier.target) {
+            lost @ Err(Fault::Fatal(_)) => return self.drain().and(lost),
+            checked => checked?,
+        }
+        self.marker.lineage = Lineage::of(&self.source);
         let source = &self.source;
         let (mut former, mut new) = (std::mem::take(&mut self.shards), Vec::new());
         for node in source.nodes().iter().filter(|node| !node.slots.is_empty()) {
@@ -219,6 +223,16 @@ impl<'a> Follower<'a> {
         let room =
             SNAPSHOTS_AT_ONCE.saturating_sub(self.shards.iter().filter(|shard| shard.is_starting()).count());
         self.shards.extend(new.into_iter().take(room).map(|node| Shard::open(source, node, &self.feeding)));
+        Ok(())
+    }
+
+    /// Rule 3, before the mirror stops: the spools may be the last copy of their writes.
+    fn drain(&mut self) -> Step {
+        for shard in &mut self.shards {
+            shard.close();
+            while self.copier.target.trouble().is_none() && shard.follow(&mut self.copier, false)?.is_some() {
+            }
+        }
         Ok(())
     }
 

@@ -1,23 +1,31 @@
 //! Keeps a source that has lost its data from emptying the target.
 //!
-//! A primary is trusted as long as it continues the history that the mirror has followed, without a restart. The keys of any other
-//! primary are counted first. A restarted server is seldom quite empty, because its clients write at once.
+//! A restarted server is seldom quite empty, because its clients write at once. So its [`Kinship`] with the primary that the mirror has
+//! followed decides what it has to show.
 
+use super::copy::ask_each;
 use super::fault::{Fault, Step};
+use super::key::Key;
 use super::nodes::{Listing, Node, Side};
 use crate::members::ranges;
+use resp::Response;
 use serde::{Deserialize, Serialize};
 use slot::{SlotRange, SlotSet};
+use std::collections::BTreeMap;
 
 /// The last slots of a shard that was drained may have a few keys, which come and go by chance.
 const FEW_KEYS: u64 = 100;
+/// How many keys are weighed on both sides, and below which size their weights mean nothing.
+const WEIGHED_KEYS: usize = 1000;
+const FEW_BYTES: u64 = 64 << 10;
 
 /// The primaries of the source whose data the target has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
     pub primaries: Vec<Ancestor>,
-    /// When they were seen, in unix milliseconds.
-    pub seen_ms: u64,
+    /// How many keys each had at the last survey of this run, by its run id.
+    #[serde(skip)]
+    keys: BTreeMap<String, u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,9 +36,23 @@ pub struct Ancestor {
     slots: String,
 }
 
+/// What a primary is to an ancestor, the closest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Kinship {
+    /// The same process with the same history, or a descendant with about as many keys. Nothing is checked.
+    Heir,
+    /// A node that has the ancestor's history, or that cannot be told from it. Its keys are counted.
+    Descendant,
+    /// Any other node, such as one that has loaded its AOF. Its keys are counted and weighed.
+    Stranger,
+    /// A single server that has started without data. The target must have no keys.
+    Empty,
+}
+
 impl Lineage {
-    pub fn of(source: &Side, now_ms: u64) -> Lineage {
-        let primaries = source.nodes().iter().filter(|node| !node.slots.is_empty()).map(|node| Ancestor {
+    pub fn of(source: &Side) -> Lineage {
+        let serving = source.nodes().iter().filter(|node| !node.slots.is_empty());
+        let primaries = serving.clone().map(|node| Ancestor {
             run_id: node.id.clone(),
             replication_id: match node.info.text("repl_backlog_active") {
                 "0" => String::new(),
@@ -38,53 +60,102 @@ impl Lineage {
             },
             slots: ranges(&node.slots),
         });
-        Lineage { primaries: primaries.collect(), seen_ms: now_ms }
+        Lineage {
+            primaries: primaries.collect(),
+            keys: serving.map(|node| (node.id.clone(), node.keys)).collect(),
+        }
     }
 
-    /// Fails if the source has less than half of the target's keys in the slots of a primary that is not trusted.
-    pub fn check(&self, source: &mut Side, target: &mut Side, now_ms: u64) -> Step {
-        let is_heir = |node: &Node, old: &Ancestor| {
-            // A node that has started from a snapshot has its replication id, too.
-            let started_ms =
-                || now_ms.saturating_sub(node.info.number("uptime_in_seconds").saturating_mul(1000));
-            let (is_same, former) = (node.id == old.run_id, node.info.text("master_replid2"));
-            match old.replication_id.as_str() {
-                "" => is_same && former.bytes().all(|digit| digit == b'0'),
-                id => {
-                    is_same && node.info.replication_id() == id
-                        || former == id && (is_same || started_ms() < self.seen_ms)
-                }
-            }
-        };
-        let unknown =
-            source.nodes().iter().filter(|node| !self.primaries.iter().any(|old| is_heir(node, old)));
-        let gone = self.primaries.iter().filter(|old| !source.nodes().iter().any(|node| is_heir(node, old)));
-        let mut suspects: Vec<(SlotSet, u64)> = Vec::new();
-        for old in gone {
-            let ranges = old.slots.split(' ').filter_map(|range| range.parse().ok());
-            let slots: SlotSet = ranges.flat_map(SlotRange::slots).collect();
-            let is_replaced = unknown.clone().any(|node| node.slots.intersects(&slots));
-            suspects.push((slots, if is_replaced { 1 } else { FEW_KEYS }));
-        }
-        if self.primaries.is_empty() {
-            suspects.extend(unknown.map(|node| (node.slots.clone(), 1)));
-        }
-        for (slots, least) in suspects {
+    /// Fails if the source seems to have lost data that the target has.
+    pub fn check(&self, source: &mut Side, target: &mut Side) -> Step {
+        for (slots, kinship) in self.suspects(source) {
             let in_target = Listing::new(target, &slots).count(target, u64::MAX)?;
             let half = in_target.div_ceil(2);
-            let in_source = Listing::new(source, &slots).count(source, half)?;
-            if in_target >= least && in_source < half {
-                let place = if source.is_cluster() {
-                    format!(" in the slots {}", ranges(&slots))
-                } else {
-                    String::new()
-                };
-                return Err(Fault::Fatal(format!(
-                    "The source has {in_source} keys{place}, and the target has {in_target}. The source may have come back empty, \
-                     so the target keeps its keys. To delete them, start the mirror with --allow-empty."
-                )));
-            }
+            let sign = match Listing::new(source, &slots).count(source, half)? {
+                _ if in_target == 0 || kinship == Kinship::Heir && in_target < FEW_KEYS => continue,
+                in_source if in_source < half => {
+                    format!("it has {in_source} keys, and the target has {in_target}")
+                }
+                _ if kinship == Kinship::Empty => "it has started without data".into(),
+                _ if kinship == Kinship::Stranger && has_shrunk(source, target, &slots)? => {
+                    "its values are much smaller than the target's".into()
+                }
+                _ => continue,
+            };
+            let place =
+                if source.is_cluster() { format!(" in the slots {}", ranges(&slots)) } else { String::new() };
+            return Err(Fault::Fatal(format!(
+                "The source may have come back empty{place}: {sign}. So the target keeps its keys. To overwrite and delete them, \
+                 start the mirror with --allow-empty."
+            )));
         }
         Ok(())
     }
+
+    /// Returns the slots of each ancestor without an heir, with the most distant kinship that their new owners have to any ancestor.
+    fn suspects(&self, source: &Side) -> Vec<(SlotSet, Kinship)> {
+        let nodes = source.nodes().iter();
+        if self.primaries.is_empty() {
+            return nodes.map(|node| (node.slots.clone(), Kinship::Descendant)).collect();
+        }
+        let closest = |node: &Node| self.primaries.iter().map(|old| self.kinship(node, old)).min();
+        // Most ancestors are found by their id, without a look at the INFO of all other nodes.
+        let has_heir = |old: &Ancestor| {
+            let mut likeliest_first = nodes.clone().filter(|node| node.id == old.run_id).chain(nodes.clone());
+            likeliest_first.any(|node| self.kinship(node, old) == Kinship::Heir)
+        };
+        let suspects = self.primaries.iter().filter(|old| !has_heir(old)).filter_map(|old| {
+            let ranges = old.slots.split(' ').filter_map(|range| range.parse().ok());
+            let slots: SlotSet = ranges.flat_map(SlotRange::slots).collect();
+            let kinship =
+                nodes.clone().filter(|node| node.slots.intersects(&slots)).filter_map(closest).max()?;
+            Some((slots, kinship))
+        });
+        suspects.collect()
+    }
+
+    fn kinship(&self, node: &Node, old: &Ancestor) -> Kinship {
+        let (info, former) = (&node.info, node.info.former_id());
+        let is_same = node.id == old.run_id
+            && (info.replication_id() == old.replication_id
+                || old.replication_id.is_empty() && former.is_none());
+        let descends = is_same || former == Some(&old.replication_id);
+        // A new shard of a cluster starts empty, too, and gets its keys with its slots.
+        let has_loaded_nothing = info.number("cluster_enabled") == 0
+            && info.text("rdb_last_load_keys_loaded") == "0"
+            && info.text("aof_enabled") == "0";
+        if is_same && !info.text("run_id").is_empty()
+            || descends && self.keys.get(&old.run_id).is_some_and(|keys| node.keys >= keys.div_ceil(2))
+        {
+            Kinship::Heir
+        } else if descends {
+            Kinship::Descendant
+        } else if has_loaded_nothing && former.is_none() && node.id != old.run_id {
+            Kinship::Empty
+        } else {
+            Kinship::Stranger
+        }
+    }
+}
+
+/// Returns whether some keys of the target take less than a quarter of their memory in the source, as queues do that have begun anew.
+fn has_shrunk(source: &mut Side, target: &mut Side, slots: &SlotSet) -> Step<bool> {
+    let (mut listing, mut keys) = (Listing::new(target, slots), Vec::new());
+    while keys.len() < WEIGHED_KEYS {
+        let Some(page) = listing.next_page(target)? else { break };
+        keys.extend(page);
+    }
+    let weights = weigh(source, &keys)?.zip(weigh(target, &keys)?);
+    Ok(weights.is_some_and(|(in_source, in_target)| in_target > FEW_BYTES && in_source < in_target / 4))
+}
+
+/// Returns the memory of some keys, or `None` if the side does not tell it.
+fn weigh(side: &mut Side, keys: &[Key]) -> Step<Option<u64>> {
+    let mut sum = Some(0_u64);
+    ask_each(side, keys, &[b"MEMORY", b"USAGE"], |_, reply| match reply {
+        Response::Integer(bytes) => sum = sum.map(|sum| sum.saturating_add(bytes.unsigned_abs())),
+        Response::Null => {}
+        _ => sum = None,
+    });
+    side.trouble().map_or(Ok(sum), |why| Err(Fault::Passing(why.into())))
 }

@@ -149,7 +149,7 @@ impl Marker {
 mod tests {
     use super::*;
 
-    const VERSION_1: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[{"run_id":"r","replication_id":"i","slots":"0-16383"}],"seen_ms":5},"definitions":["library l"]}"#;
+    const VERSION_1: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[{"run_id":"r","replication_id":"i","slots":"0-16383"}]},"definitions":["library l"]}"#;
 
     #[test]
     fn version_1_is_read_whole_and_a_later_one_is_refused() {

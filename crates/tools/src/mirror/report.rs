@@ -10,6 +10,9 @@ const BLIND_SPOTS: &str = "Without PSYNC, the mirror uses SCAN, DUMP and keyspac
     SWAPDB, reads and acknowledgements of consumer groups, and some writes of modules, and transactions arrive key by key. The last \
     comparison mends that: stop the writers, and then press Ctrl-C.";
 
+/// A state of this age shows that the follower is waiting for a reply.
+const STALLED_AFTER: Duration = Duration::from_secs(5);
+
 /// The state of the work.
 #[derive(Clone, Default)]
 pub struct Progress {
@@ -26,7 +29,7 @@ pub struct Progress {
 }
 
 pub struct Report {
-    progress: Arc<Mutex<Option<Progress>>>,
+    progress: Arc<Mutex<Option<(Instant, Progress)>>>,
     has_told_blind_spots: bool,
 }
 
@@ -37,12 +40,15 @@ pub fn say(line: &str) {
 
 impl Report {
     pub fn start(interval: Duration) -> Report {
-        let progress = Arc::new(Mutex::new(None::<Progress>));
+        let progress = Arc::new(Mutex::new(None::<(Instant, Progress)>));
         let (shown, mut writes) = (Arc::clone(&progress), 0);
         std::thread::spawn(move || loop {
             std::thread::sleep(interval);
             let latest = shown.lock().expect("nothing panics with the lock").clone();
-            if let Some(latest) = latest {
+            if let Some((at, mut latest)) = latest {
+                if at.elapsed() > STALLED_AFTER {
+                    latest.obstacle.get_or_insert_with(|| "a node is slow to answer".into());
+                }
                 let since_last = latest.writes - std::mem::replace(&mut writes, latest.writes);
                 say(&latest.line(since_last / interval.as_secs()));
             }
@@ -51,7 +57,7 @@ impl Report {
     }
 
     pub fn show(&self, progress: Progress) {
-        *self.progress.lock().expect("nothing panics with the lock") = Some(progress);
+        *self.progress.lock().expect("nothing panics with the lock") = Some((Instant::now(), progress));
     }
 
     pub fn note(&self, text: &str) {

@@ -118,7 +118,7 @@ impl Shard {
 
     /// Returns whether a node has been promoted in this shard.
     pub fn is_continued_by(&self, node: &Node) -> bool {
-        self.history.is_some_and(|id| id.as_str() == node.info.text("master_replid2"))
+        self.history.is_some_and(|id| Some(id.as_str()) == node.info.former_id())
             && node.slots.intersects(&self.slots)
     }
 
@@ -200,6 +200,11 @@ impl Shard {
             source_time_ms: node.info.number("server_time_usec") / 1000,
         });
         self.surveyed_offset = Some(offset);
+    }
+
+    /// Ends the feed. What it has brought can still be followed.
+    pub fn close(&self) {
+        self.feed.end("the mirror stops");
     }
 
     /// Makes the slots stale that have come or gone.

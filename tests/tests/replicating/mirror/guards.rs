@@ -174,3 +174,29 @@ fn a_target_that_comes_back_with_other_keys_is_left_alone() {
     mirror.fails_with(&[MARKER]);
     assert_eq!(run(&target, "GET own").text(), "1");
 }
+
+#[test]
+fn queues_that_have_begun_anew_need_allow_empty() {
+    for (appendonly, sign) in [("no", "without data"), ("yes", "smaller")] {
+        let (source, target) = pair();
+        run(&source, &format!("RPUSH jobs{}", " a-job-with-its-arguments".repeat(5000)));
+        drop(Mirror::between(&source, &target, &[]).following());
+        let source = source.crash().start_again();
+        run(&source, &format!("CONFIG SET appendonly {appendonly}; RPUSH jobs first"));
+        Mirror::between(&source, &target, &[]).fails_with(&[sign, "--allow-empty"]);
+        assert_eq!(run(&target, "LLEN jobs").integer(), 5000);
+    }
+}
+
+#[test]
+fn what_a_lost_source_has_sent_still_reaches_the_target() {
+    let (source, target) = pair();
+    run(&source, "SET n 0");
+    let mirror = Mirror::between(&source, &target, &[]).following();
+    run(&target, "CLIENT PAUSE 600000 WRITE");
+    run(&source, &(format!("SET long {}; INCR n; ", "x".repeat(100_000)).repeat(40) + "WAIT 1 0"));
+    let _source = source.crash().start_again();
+    run(&target, "CLIENT UNPAUSE");
+    mirror.fails_with(&["--allow-empty"]);
+    assert_eq!(run(&target, "GET n").text(), "40");
+}

@@ -24,6 +24,11 @@ impl Info {
         self.text("master_replid")
     }
 
+    /// Returns the history from which the node has branched off, when it was promoted or has started from a snapshot.
+    pub fn former_id(&self) -> Option<&str> {
+        Some(self.text("master_replid2")).filter(|id| id.bytes().any(|digit| digit != b'0'))
+    }
+
     pub fn offset(&self) -> u64 {
         self.number("master_repl_offset")
     }

@@ -145,8 +145,10 @@ impl Lane {
             Some(_) => return Response::Error("TRYAGAIN another database is missing".into()),
             None => {}
         }
+        let is_valkey = side.nodes()[node].formats.is_valkey;
         let connection = side.connection(node).expect("a lane without a failure has its connection");
-        match connection.client.read_any_length() {
+        let nudged = if is_valkey { connection.client.nudge() } else { Ok(()) };
+        match nudged.and_then(|()| connection.client.read_any_length()) {
             Ok(Response::Error(error)) if concerns_node(&error) => {
                 side.set_trouble(&format!("{} answers: {error}", side.nodes()[node].address));
                 Response::Error(error)

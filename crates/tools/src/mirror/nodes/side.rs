@@ -409,10 +409,10 @@ fn changes(before: &[Node], now: &[Node], moving: [&SlotSet; 2]) -> Changes {
     let mut is_any_gone = false;
     for old in before {
         let mut left = old.slots.clone();
-        match now
-            .iter()
-            .find(|new| new.id == old.id && new.info.replication_id() == old.info.replication_id())
-        {
+        // A node also takes a new replication id when its first replica comes, or its last one has gone.
+        let has_stayed_primary =
+            |new: &Info| new.replication_id() == old.info.replication_id() || new.former_id().is_none();
+        match now.iter().find(|new| new.id == old.id && has_stayed_primary(&new.info)) {
             Some(new) => {
                 left.difference_with(&new.slots);
                 if new.info.number("evicted_keys") > old.info.number("evicted_keys") {
