@@ -13,8 +13,8 @@ pub(crate) struct Included {
     catalog: Option<&'static Catalog>,
     /// The directives to which [`Sources::defaults`] gives another value. A file has to name them even with their usual default.
     pub other_defaults: Vec<Id>,
-    /// The directives that the command line has set.
-    pub options: Vec<Id>,
+    /// The directives that the command line has set, with their arguments.
+    pub options: BTreeMap<Id, Vec<Vec<u8>>>,
 }
 
 impl PartialEq for Included {

@@ -138,8 +138,15 @@ pub fn from_command_line<A: AsRef<[u8]>>(args: &[A], sources: &mut dyn Sources) 
         text.extend(read(sources.read_stdin(), b"-")?);
     }
     text.push(b'\n');
-    let named = lines::split(&options).filter_map(|line| Id::find(arguments::split(line)?.first()?));
-    Arc::make_mut(&mut loader.config.included).options = named.collect();
+    for words in lines::split(&options).filter_map(arguments::split) {
+        if let Some(id) = words.first().and_then(|name| Id::find(name)) {
+            Arc::make_mut(&mut loader.config.included)
+                .options
+                .entry(id)
+                .or_default()
+                .extend_from_slice(&words[1..]);
+        }
+    }
     text.extend(options);
 
     loader.load(&text, sources)?;

@@ -142,9 +142,9 @@ impl Config {
         }
     }
 
-    /// Returns whether the command line has set a directive.
-    pub fn is_on_command_line(&self, id: Id) -> bool {
-        self.included.options.contains(&id)
+    /// Returns the directives that the command line has set, with their arguments.
+    pub fn options(&self) -> impl Iterator<Item = (Id, &[Vec<u8>])> {
+        self.included.options.iter().map(|(id, words)| (*id, &words[..]))
     }
 
     /// Returns the text with which CONFIG SET gives another node the same value.

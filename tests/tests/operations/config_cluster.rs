@@ -62,13 +62,13 @@ fn await_version(servers: &[&Server], name: &str, version: Option<i64>) {
 
 #[test]
 fn a_directive_reaches_nodes_that_run_that_were_down_and_that_join_later() {
-    let [a, b] = two_shards(&node().with("timeout", "500").in_config_file());
+    let [a, b] = two_shards(&node().with("timeout", "500"));
     let b = b.crash();
     let limits = "normal 0 0 0 slave 1 2 3 pubsub 33554432 8388608 60";
     let set = ["CONFIG", "SET", "timeout", "700", "save", "", "client-output-buffer-limit", "replica 1 2 3"];
     a.client().call(&set).ok();
     say(&mut a.client(), "CONFIG SET masterauth pw availability-zone z replica-priority 7").ok();
-    let (b, c) = (b.start_again(), node().with("save", "900 1").in_config_file().start());
+    let (b, c) = (b.start_again(), node().with("save", "900 1").start());
     // What a node has set before it joins stays its own, or gives way.
     say(&mut c.client(), "CONFIG SET timeout 900 slowlog-max-len 5").ok();
     join(&c, &b);
@@ -105,7 +105,7 @@ fn the_command_line_of_one_node_lets_an_operator_unlock_all() {
 
     // One node has the value in its file, and a new one gets it by the bus.
     let a = a.crash().with(LIMIT, "normal 0 0 0").start_again();
-    let new = node().with(LIMIT, "normal 1gb 0 0").start();
+    let new = node().start().stop().with(LIMIT, "normal 1gb 0 0").start_again();
     join(&new, &a);
     for server in [&a, &new] {
         server.await_log("on this node, as the command line says");
@@ -115,6 +115,29 @@ fn the_command_line_of_one_node_lets_an_operator_unlock_all() {
     a.client().call(&["CONFIG", "SET", LIMIT, "normal 0 0 0"]).ok();
     wait::until(PATIENCE, || (!is_locked(&b)).then_some(())).expect("the correction spreads");
     await_value(&[&a, &b, &new], LIMIT, &usual);
+}
+
+#[test]
+fn only_a_changed_option_wins_against_config_set() {
+    let mut server = node().with("timeout", "500").start();
+    nodes::own_all_slots(&server);
+    say(&mut server.client(), "CONFIG SET timeout 700").ok();
+    let file = server.dir().join("nodes.conf.options");
+    // Version 0.7 has no such file.
+    for is_upgrade in [false, true, false] {
+        let stopped = server.stop();
+        if is_upgrade {
+            fs::remove_file(&file).expect("it is there");
+        }
+        server = stopped.start_again();
+        assert_eq!(get(&server, "timeout"), "700");
+    }
+    let stopped = server.stop();
+    fs::write(&file, "ringslot-settings 1\ndirective 0 \"timeout\" \"400\"\nend\n").expect("written");
+    let server = stopped.start_again().stop().start_again();
+    assert_eq!(get(&server, "timeout"), "500");
+    say(&mut server.client(), "CONFIG SET timeout 800").ok();
+    assert_eq!(get(&server.crash().start_again(), "timeout"), "800");
 }
 
 #[test]

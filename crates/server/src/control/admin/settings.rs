@@ -1,7 +1,7 @@
 //! `config-cluster`: the ledger of directives and libraries, its file, and its way to the other nodes.
 //!
 //! ```text
-//!     start:           the configuration --> the stored ledger on top --> the command line on top
+//!     start:           the configuration --> the stored ledger on top --> later options on top
 //!     CONFIG SET:      ledger --> the other nodes, the ledger's file --> all cores --> +OK
 //!     FUNCTION LOAD:   the libraries --> ledger --> the other nodes, the ledger's file --> the reply
 //!     another node:    ledger --> all cores, or as commands on a primary (`libraries.rs`); the file within a second
@@ -9,10 +9,11 @@
 //!
 //! 1. A node that is alone shares nothing, and forgets the ledger that it has. So a node that joins never overrides a cluster.
 //! 2. A directive that this node cannot follow keeps its value here. The log says so, and it is tried again.
-//! 3. The command line holds against the entries from before the node's start, and makes no entry. So an operator can reach one node
-//!    of a cluster that a value has locked, and correct the value there.
+//! 3. An option holds against the entries from before it was added or changed (`options.rs`), and makes no entry. So an operator can
+//!    reach one node of a cluster that a value has locked, and correct the value there.
 
 mod libraries;
+mod options;
 
 use super::ledger_driver::LedgerDriver;
 use super::Admin;
@@ -23,6 +24,7 @@ use config::{Config, Id, SetContext};
 use ledger::{Book, Entry, Exchange, Ledger};
 use libraries::Libraries;
 use node::FromControl;
+use options::Options;
 use resp::OwnedBatch;
 use runtime::clock::unix_ms;
 use runtime::control::Ctx;
@@ -39,6 +41,7 @@ const RETRY_S: u64 = 5;
 pub struct SharedSettings {
     exchange: Exchange<NodeId>,
     driver: LedgerDriver,
+    options: Options,
     membership: Option<Membership>,
     /// The directives whose entries may not be in force.
     pending: BTreeSet<Id>,
@@ -69,9 +72,11 @@ pub fn lay_over(config: &mut Config) -> Result<(), String> {
     if !config.config_cluster() {
         return Ok(());
     }
-    for entry in LedgerDriver::load(config, Book::Settings)?.0.entries() {
+    let (ledger, _) = LedgerDriver::load(config, Book::Settings)?;
+    let options = Options::load(config, &ledger);
+    for entry in ledger.entries() {
         let Some(id) = directive_of(entry) else { continue };
-        if config.is_on_command_line(id) {
+        if options.hold_against(entry) {
             note_override(config, id, entry);
             continue;
         }
@@ -92,14 +97,15 @@ pub fn lay_over(config: &mut Config) -> Result<(), String> {
 impl SharedSettings {
     /// Reads the stored ledger, if the node has `config-cluster`.
     pub fn load(config: &Config) -> Result<Option<SharedSettings>, String> {
-        let stored =
-            config.config_cluster().then(|| LedgerDriver::load(config, Book::Settings)).transpose()?;
-        Ok(stored.map(|(ledger, driver)| SharedSettings {
-            pending: ledger
-                .entries()
-                .filter_map(|entry| directive_of(entry))
-                .filter(|id| !config.is_on_command_line(*id))
-                .collect(),
+        if !config.config_cluster() {
+            return Ok(None);
+        }
+        let (ledger, driver) = LedgerDriver::load(config, Book::Settings)?;
+        let options = Options::load(config, &ledger);
+        let in_force = ledger.entries().filter(|entry| !options.hold_against(entry));
+        Ok(Some(SharedSettings {
+            pending: in_force.filter_map(|entry| directive_of(entry)).collect(),
+            options,
             exchange: Exchange::new(ledger),
             driver,
             membership: None,
@@ -158,9 +164,7 @@ impl Admin {
         };
         for entry in &changes {
             match directive_of(entry) {
-                Some(id) if self.config.is_on_command_line(id) && entry.stamp() < self.facts.started_ms => {
-                    note_override(&self.config, id, entry)
-                }
+                Some(id) if shared.options.hold_against(entry) => note_override(&self.config, id, entry),
                 id => shared.pending.extend(id),
             }
             match directive_of(entry).is_some() || entry.kind() == libraries::LIBRARY {
@@ -272,9 +276,14 @@ impl Admin {
         }
     }
 
-    /// Writes the file if it lacks something.
+    /// Writes the files if they lack something.
     pub(super) async fn store_settings(&mut self, cx: &Ctx) -> io::Result<()> {
         let Some(shared) = &mut self.shared_settings else { return Ok(()) };
+        if let Err(error) = shared.options.store(cx).await {
+            shared.driver.complain(format!(
+                "The options of this start cannot be stored, which is tried each second: {error}"
+            ));
+        }
         shared.driver.store(cx, shared.exchange.ledger()).await
     }
 
