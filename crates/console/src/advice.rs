@@ -10,7 +10,7 @@ pub(crate) use problems::Severity;
 
 use crate::directives::Directives;
 use crate::figures::{Core, Figures};
-use crate::nodes::{Health, Link, Node};
+use crate::nodes::{Health, Link, Node, TOO_LATE};
 use problems::Problem;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -110,7 +110,11 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
         of_replication(node, &mut add);
         of_sync_commit(node, &mut add);
         if let Some(figures) = &node.figures {
-            of_resources(figures, &mut add);
+            let takes_writes = if is_cluster { !node.slots.is_empty() } else { node.link.is_none() };
+            if takes_writes {
+                of_writes(figures, &mut add);
+            }
+            of_resources(figures, takes_writes, &mut add);
             let (active, parked) = figures.cores.split_at(figures.active_cores);
             of_cores(active, !parked.is_empty(), &mut add);
         }
@@ -135,8 +139,9 @@ fn of_health(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<S
         Health::Failed => add(problems::SHARD_LOST, None),
         Health::Suspected => add(problems::SUSPECTED, None),
         Health::Online => {
-            if node.silence.is_some() {
-                add(problems::SILENT, node.silence.clone());
+            if let Some(why) = &node.silence {
+                let hangs = !node.slots.is_empty() && why.starts_with(TOO_LATE);
+                add(if hangs { problems::HANGS } else { problems::SILENT }, Some(why.clone()));
             }
             if !node.slots.is_empty() && !has_replica() {
                 add(problems::NO_REPLICA, None);
@@ -178,7 +183,16 @@ fn of_sync_commit(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
     }
 }
 
-fn of_resources(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)) {
+fn of_writes(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)) {
+    if let Some((good, _)) = figures.signs.good_replicas.filter(|(good, needed)| good < needed) {
+        add(problems::LACKS_REPLICAS, Some(format!("it has {good}")));
+    }
+    if let Some(left_ms) = figures.signs.paused_ms {
+        add(problems::PAUSED, Some(format!("{} s left", left_ms.div_ceil(1000))));
+    }
+}
+
+fn of_resources(figures: &Figures, takes_writes: bool, add: &mut impl FnMut(Problem, Option<String>)) {
     let signs = &figures.signs;
     let states = [
         (problems::LOADING, signs.is_loading),
@@ -198,8 +212,9 @@ fn of_resources(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)
     }
     // A cache that evicts is meant to be full.
     let maxmemory = if signs.refuses_when_full { figures.maxmemory } else { 0 };
+    let is_full = takes_writes && figures.memory >= maxmemory;
     let limits = [
-        (problems::NEAR_MAXMEMORY, figures.memory, maxmemory),
+        (if is_full { problems::FULL } else { problems::NEAR_MAXMEMORY }, figures.memory, maxmemory),
         (problems::NEAR_MACHINE, signs.resident_memory, signs.system_memory),
         (problems::NEAR_MAXCLIENTS, figures.clients, signs.maxclients),
     ];
@@ -342,6 +357,8 @@ mod tests {
             ("health:fsync_stalls", DISK_STALLS, "h:1"),
             ("health:nodes_conf_fails", NODES_CONF_FAILS, "h:1"),
             ("health:cannot_relay", CANNOT_RELAY, "h:1"),
+            ("min_slaves_good_slaves:0", LACKS_REPLICAS, "h:1 (it has 0)"),
+            ("min_slaves_good_slaves:2 min_slaves_to_write:5", LACKS_REPLICAS, "h:1 (it has 2)"),
             ("loading:1", LOADING, "h:1"),
             ("used_memory:95 maxmemory:100 maxmemory_policy:noeviction", NEAR_MAXMEMORY, "h:1 (95 %)"),
             ("used_memory_rss:9 total_system_memory:10", NEAR_MACHINE, "h:1 (90 %)"),
@@ -360,6 +377,13 @@ mod tests {
         for (info, problem, place) in cases {
             assert_eq!(causes(&shard(info, "")), [finding(problem, &[place])], "{info}");
         }
+        assert_eq!(
+            lasting(&shard("min_slaves_good_slaves:1 min_slaves_to_write:1", "min_slaves_good_slaves:0")),
+            []
+        );
+        let mut frozen = shard("", "");
+        frozen.iter_mut().for_each(|node| node.silence = Some(TOO_LATE.into()));
+        assert_eq!(lasting(&frozen).iter().map(|it| it.problem).collect::<Vec<_>>(), [HANGS, SILENT]);
         let parked = "active_cores:2 core0:busy_perc=95,cpu_perc=95 core1:busy_perc=80 core2:busy_perc=0 core3:busy_perc=0";
         assert_eq!(lasting(&shard(parked, "")), []);
         assert_eq!(lasting(&shard("used_memory:100 maxmemory:100 maxmemory_policy:allkeys-lru", "")), []);

@@ -64,6 +64,10 @@ pub struct Signs {
     pub resident_memory: u64,
     pub system_memory: u64,
     pub refuses_when_full: bool,
+    /// The good replicas and the needed ones, if `min-replicas-to-write` is in force.
+    pub good_replicas: Option<(u64, u64)>,
+    /// For how much longer CLIENT PAUSE holds writes up.
+    pub paused_ms: Option<u64>,
     pub is_loading: bool,
     pub aof_fails: bool,
     pub aof_rewrite_fails: bool,
@@ -129,6 +133,14 @@ impl Figures {
                     .min()
                     .unwrap_or(0),
                 refuses_when_full: info.text("maxmemory_policy") == "noeviction",
+                // Other servers do not tell how many they need.
+                good_replicas: info
+                    .text("min_slaves_good_slaves")
+                    .parse()
+                    .ok()
+                    .map(|good| (good, info.number::<u64>("min_slaves_to_write").max(1))),
+                paused_ms: (info.text("paused_reason") == "client_pause")
+                    .then(|| info.number("paused_timeout_milliseconds")),
                 is_loading: info.text("loading") == "1",
                 aof_fails: info.text("aof_last_write_status") == "err",
                 aof_rewrite_fails: info.text("aof_last_bgrewrite_status") == "err",

@@ -155,6 +155,9 @@ pub(crate) enum Link {
     Stopped,
 }
 
+/// How the reason begins if a node has let the time for its answer pass.
+pub const TOO_LATE: &str = "it has not answered";
+
 /// The command by which a client finds out whether a node is in a cluster.
 pub const MODE_QUESTION: Command = &["INFO"];
 

@@ -162,6 +162,6 @@ impl Asking {
 
     fn answer(self) -> Answer {
         let answer = self.answer.recv_timeout(ANSWER_WITHIN.saturating_sub(self.began.elapsed()));
-        answer.unwrap_or_else(|_| Err(format!("it has not answered within {} s", ANSWER_WITHIN.as_secs())))
+        answer.unwrap_or_else(|_| Err(format!("{} within {} s", nodes::TOO_LATE, ANSWER_WITHIN.as_secs())))
     }
 }

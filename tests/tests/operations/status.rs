@@ -65,6 +65,21 @@ fn a_state_that_may_pass_is_watched_until_it_is_a_problem() {
 }
 
 #[test]
+fn a_primary_that_takes_no_writes_is_critical() {
+    let server = Setup::subject(1).start();
+    for (cause, told, remedy) in [
+        ("CONFIG SET min-replicas-to-write 5", "NOREPLICAS", "CONFIG SET min-replicas-to-write 0"),
+        ("CLIENT PAUSE 600000 WRITE", "CLIENT UNPAUSE", "CLIENT UNPAUSE"),
+        ("CONFIG SET maxmemory 1", "OOM", "CONFIG SET maxmemory 0"),
+    ] {
+        for (line, code, part) in [(cause, 2, told), (remedy, 0, "ok")] {
+            server.client().call(&line.split(' ').collect::<Vec<_>>()).ok();
+            await_status(&[server.port()], code, part);
+        }
+    }
+}
+
+#[test]
 fn a_node_that_refuses_or_is_frozen_has_an_unknown_state() {
     let server = Setup::subject(1).start();
     server.client().call(&["CONFIG", "SET", "requirepass", "secret"]).ok();

@@ -538,6 +538,7 @@ fn replication(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.field("connected_slaves", facts.replicas.len());
     if cx.config.number(Id::MinReplicasToWrite) > 0 && cx.config.number(Id::MinReplicasMaxLag) > 0 {
         report.field("min_slaves_good_slaves", facts.good_replicas);
+        report.field("min_slaves_to_write", cx.config.number(Id::MinReplicasToWrite));
     }
     for (number, replica) in facts.replicas.iter().enumerate() {
         let ReplicaRow { address, port, state, offset, heard_ms, .. } = replica;

@@ -194,6 +194,30 @@ pub const SINGLE_COPY: Problem = problem(
     "A primary has the only in-sync copy of its shard",
     "No replica can take over. Start or add one, and read its log if it does not catch up.",
 );
+pub const LACKS_REPLICAS: Problem = problem(
+    Critical,
+    2,
+    "A primary has too few replicas to take writes",
+    "Writes get NOREPLICAS. Start or repair its replicas, or lower min-replicas-to-write.",
+);
+pub const PAUSED: Problem = problem(
+    Critical,
+    5,
+    "CLIENT PAUSE holds up the writes of a primary",
+    "Writes wait until the pause ends. If no maintenance needs it, send CLIENT UNPAUSE.",
+);
+pub const FULL: Problem = problem(
+    Critical,
+    0,
+    "A primary has reached maxmemory",
+    "Writes get OOM. Raise maxmemory, delete keys, choose a maxmemory-policy that evicts, or add a shard.",
+);
+pub const HANGS: Problem = problem(
+    Critical,
+    0,
+    "A primary does not answer in time",
+    "Its clients probably wait, too. Look for a frozen process, a long command or CLIENT PAUSE, and check the network.",
+);
 pub const LOADING: Problem = problem(
     Note,
     0,

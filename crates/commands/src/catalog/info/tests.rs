@@ -160,7 +160,7 @@ fn a_primary_shows_its_replicas() {
         ..ReplicationFacts::default()
     };
     let expected = format!(
-        "role:master\nconnected_slaves:2\nmin_slaves_good_slaves:1\n\
+        "role:master\nconnected_slaves:2\nmin_slaves_good_slaves:1\nmin_slaves_to_write:1\n\
          slave0:ip=10.0.0.7,port=6380,state=online,offset=40,lag=2\n\
          slave1:ip=10.0.0.7,port=0,state=wait_bgsave,offset=40,lag=0\n\
          master_failover_state:no-failover\nmaster_replid:{}\nmaster_replid2:{}\nmaster_repl_offset:50\n\

@@ -84,7 +84,7 @@ impl Peers {
                     }
                 };
                 let answer = peers.node.cx.timeout(within, asking).await;
-                answer.unwrap_or_else(|| Err("it has not answered in time".into()))
+                answer.unwrap_or_else(|| Err(format!("{} in time", console::nodes::TOO_LATE)))
             })
         };
         let mut answers = Vec::new();
