@@ -84,6 +84,8 @@ def a_failed_run_changes_nothing(program: Path) -> None:
         ("REDISCLI_AUTH=wrong", "WRONGPASS"),
         ("RCLONE_CONFIG_S3_SECRET_ACCESS_KEY=wrong", "`rclone copy` has failed"),
         ("RCLONE_DRY_RUN=true", "`rclone check` has failed"),
+        ("RCLONE_MIN_AGE=1h", "has not copied"),
+        ("RCLONE_MIN_SIZE=400B", "has not copied"),
         ("PATH=/nowhere", "needs the program rclone"),
     ]:
         said = failure_of(*unit_command(program, "BACKUP_KEEP=1", "RCLONE_RETRIES=1", change))
@@ -97,6 +99,14 @@ def the_latest_complete_copy_is_restored(program: Path) -> None:
     commands = block("backup", "rclone lsf").replace("\nringslot ", f"\n{program} ")
     run("sh", "-ec", commands, cwd=WORK)
     assert run("redis-cli", "get", "key") == "three\n"
+
+
+def an_empty_backup_replaces_only_empty_ones(program: Path) -> None:
+    with_keys, copied = backups(), copies()
+    run("redis-cli", "flushall")
+    for _ in range(2):
+        run(*unit_command(program, "BACKUP_KEEP=1"))
+        assert backups()[:-1] == with_keys and copies() == copied | files_of(backups())
 
 
 def the_cron_job_logs_in_by_tls(program: Path) -> None:
@@ -139,6 +149,7 @@ def test(program: Path) -> None:
     the_last_backups_are_kept(program)
     a_failed_run_changes_nothing(program)
     the_latest_complete_copy_is_restored(program)
+    an_empty_backup_replaces_only_empty_ones(program)
     the_cron_job_logs_in_by_tls(program)
     run("promtool", "test", "rules", SOURCE / "tests/deploy/backup_alert.yaml")
 

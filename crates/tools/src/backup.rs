@@ -20,6 +20,8 @@ mod remote;
 mod retention;
 mod series;
 
+pub(crate) use series::point_to_latest;
+
 use crate::client::{Access, Address, Login};
 use crate::members::{ask_all, connect_any, Primary};
 use crate::output::{create, new_path, sync_directory_of, with_ending};
@@ -100,6 +102,11 @@ fn finish_directory(
 /// Makes an empty directory that only its owner can read, and locks it.
 fn begin_directory(path: &Path) -> Result<File, Box<dyn Error>> {
     let failed = |error| format!("cannot make {}: {error}", path.display());
+    if path.is_symlink() {
+        return Err(
+            format!("{} is a symbolic link, which no backup has left. Remove it.", path.display()).into()
+        );
+    }
     DirBuilder::new().mode(0o700).recursive(true).create(path).map_err(failed)?;
     let lock = File::open(path).map_err(failed)?;
     match lock.try_lock() {

@@ -279,6 +279,33 @@ fn a_restore_fails_if_the_target_evicts_keys(target: &Program) {
 }
 
 #[test]
+fn a_series_names_its_latest_backup_and_follows_no_link() {
+    let node = ours(&[]);
+    let (at, series) = (address(&node), node.dir().join("series"));
+    let backup = || run(&["backup", "--from", &at, "--to", text(&series), "--keep", "1"]);
+    assert_eq!(backup().code, 0);
+    let [latest, _] =
+        [run(&["check", text(&series)]), run(&["restore", "--from", text(&series), "--to", &at])].map(
+            |answer| {
+                assert_ne!(answer.code, 0);
+                answer
+                    .text
+                    .split_once("the latest: ")
+                    .expect(&answer.text)
+                    .1
+                    .lines()
+                    .next()
+                    .expect("a path")
+                    .to_owned()
+            },
+        );
+    std::os::unix::fs::symlink(&latest, series.join("next.partial")).expect("our own directory");
+    let refused = backup();
+    assert!(refused.code == 1 && refused.text.contains("symbolic link"), "{refused:?}");
+    assert_eq!(run(&["check", &latest]).code, 0);
+}
+
+#[test]
 fn a_url_is_not_taken_for_a_local_path() {
     let node = ours(&[]);
     let at = address(&node);

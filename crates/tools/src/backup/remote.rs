@@ -2,7 +2,7 @@
 //!
 //! An object store cannot rename a directory. So the manifest is copied last and removed first: a copy that has one is complete.
 
-use super::manifest;
+use super::manifest::{self, Manifest};
 use super::retention::Listing;
 use std::error::Error;
 use std::ffi::OsStr;
@@ -34,12 +34,18 @@ impl Remote {
     }
 
     /// Copies a backup, and compares the copy with it by sizes and by the checksums that the remote has.
-    pub fn upload(&self, backup: &Path, name: &str) -> Result<(), Box<dyn Error>> {
+    pub fn upload(&self, backup: &Path, written: &Manifest, name: &str) -> Result<(), Box<dyn Error>> {
         // rclone may take a relative path with a colon for a remote.
         let (from, to) = (std::path::absolute(backup)?, self.path(name));
-        for filter in ["--exclude", "--include"] {
+        let snapshots: Vec<&str> = written.files.iter().map(|file| file.name.as_str()).collect();
+        for (filter, files) in [("--exclude", &snapshots[..]), ("--include", &[manifest::NAME])] {
             for action in ["copy", "check"] {
                 rclone(&[action, filter, manifest::NAME], &[from.as_ref(), to.as_ref()])?;
+            }
+            // A filter in the environment hides a file from `copy` and from `check` alike.
+            let arrived = rclone(&["lsf", "--files-only"], &[to.as_ref()])?;
+            if let Some(file) = files.iter().find(|file| !arrived.lines().any(|line| line == **file)) {
+                return Err(format!("rclone has not copied {file}. Remove filters such as RCLONE_MAX_SIZE from its environment.").into());
             }
         }
         Ok(())
@@ -53,6 +59,11 @@ impl Remote {
             *listing.entry(directory.to_owned()).or_default() |= file == manifest::NAME;
         }
         Ok(listing)
+    }
+
+    /// Returns the text of a copy's manifest.
+    pub fn manifest(&self, name: &str) -> Result<String, Box<dyn Error>> {
+        rclone(&["cat"], &[format!("{}/{}", self.path(name), manifest::NAME).as_ref()])
     }
 
     /// Removes a copy. `rclone purge` is avoided, because it also destroys the versions that a bucket keeps of deleted objects.

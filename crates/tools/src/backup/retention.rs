@@ -27,7 +27,8 @@ pub fn outdated<'l>(listing: &'l Listing, new: &str, keep: NonZeroUsize) -> Vec<
     series().map(|(name, _)| name.as_str()).take_while(|name| name != oldest_kept).collect()
 }
 
-fn is_of_series(name: &str) -> bool {
+/// Returns whether [`name_at`] makes such a name.
+pub fn is_of_series(name: &str) -> bool {
     NaiveDateTime::parse_from_str(name, NAME).is_ok_and(|time| time.format(NAME).to_string() == name)
 }
 

@@ -7,9 +7,10 @@
 //! 1. No older backup is removed before the new one is checked and copied.
 //! 2. A run that fails before that discards its own backup, so that a remote which is down does not fill the disk.
 //! 3. The metric exists from the first run on, so that a series which never succeeds raises the alert, too.
+//! 4. A backup without keys replaces only backups without keys, because its cluster may have lost the data.
 
 use super::remote::Remote;
-use super::retention::{name_at, outdated, Listing};
+use super::retention::{is_of_series, name_at, outdated, Listing};
 use super::{begin_directory, finish_directory, manifest, write, Manifest, Options};
 use crate::check::check_backup;
 use crate::output::{create, refuse_unless_local, with_ending};
@@ -38,10 +39,15 @@ pub fn add(options: &Options, keep: NonZeroUsize) -> Result<(), Box<dyn Error>> 
     let name = name_at(SystemTime::now());
     let made = make(options, &partial, &name)
         .map_err(|error| format!("{error}\nThe backup has failed. All older backups stay.").into());
+    let is_empty = made.as_ref().is_ok_and(lacks_keys);
     finish_directory(&partial, &series.join(&name), made)?;
     write_metric(series, SystemTime::now())?;
-    let here = remove_old_backups(series, &name, keep);
-    let there = options.copy_to.iter().try_for_each(|remote| remove_old_copies(remote, &name, keep));
+    if is_empty {
+        eprintln!("The new backup has no keys, so all older backups with keys stay.");
+    }
+    let here = remove_old_backups(series, &name, keep, is_empty);
+    let there =
+        options.copy_to.iter().try_for_each(|remote| remove_old_copies(remote, &name, keep, is_empty));
     here.and(there)
         .map_err(|error| format!("The backup is good, but an old one cannot be removed: {error}").into())
 }
@@ -54,13 +60,33 @@ fn make(options: &Options, directory: &Path, name: &str) -> Result<Manifest, Box
     }
     if let Some(remote) = &options.copy_to {
         // If the remote is down, a later run removes what has arrived.
-        remote.upload(directory, name).inspect_err(|_| drop(remote.remove(name)))?;
+        remote.upload(directory, &written, name).inspect_err(|_| drop(remote.remove(name)))?;
         println!("Copied to {}.", remote.path(name));
     }
     Ok(written)
 }
 
-fn remove_old_backups(series: &Path, new: &str, keep: NonZeroUsize) -> Result<(), Box<dyn Error>> {
+fn lacks_keys(manifest: &Manifest) -> bool {
+    manifest.files.iter().all(|file| file.keys == 0)
+}
+
+/// Takes the complete backups out of a listing, except those whose manifests tell that they have no keys (rule 4).
+fn spare_keys(listing: &mut Listing, manifest_of: impl Fn(&str) -> Option<String>) {
+    let read = |name: &str| serde_json::from_str::<Manifest>(&manifest_of(name)?).ok();
+    listing.retain(|name, is_complete| !*is_complete || read(name).as_ref().is_some_and(lacks_keys));
+}
+
+/// Returns a sentence that names the latest backup, if the directory holds a series.
+pub fn point_to_latest(directory: &Path) -> Option<String> {
+    let (name, _) =
+        list(directory).ok()?.into_iter().rfind(|(name, is_complete)| *is_complete && is_of_series(name))?;
+    Some(format!(
+        "holds a series of backups. Name one of them, such as the latest: {}",
+        directory.join(name).display()
+    ))
+}
+
+fn list(series: &Path) -> std::io::Result<Listing> {
     let mut listing = Listing::new();
     for entry in fs::read_dir(series)? {
         let entry = entry?;
@@ -68,6 +94,19 @@ fn remove_old_backups(series: &Path, new: &str, keep: NonZeroUsize) -> Result<()
             let name = entry.file_name().to_string_lossy().into_owned();
             listing.insert(name, Manifest::find(&entry.path()).is_some());
         }
+    }
+    Ok(listing)
+}
+
+fn remove_old_backups(
+    series: &Path,
+    new: &str,
+    keep: NonZeroUsize,
+    is_empty: bool,
+) -> Result<(), Box<dyn Error>> {
+    let mut listing = list(series)?;
+    if is_empty {
+        spare_keys(&mut listing, |name| fs::read_to_string(series.join(name).join(manifest::NAME)).ok());
     }
     for name in outdated(&listing, new, keep) {
         let old = series.join(name);
@@ -77,8 +116,17 @@ fn remove_old_backups(series: &Path, new: &str, keep: NonZeroUsize) -> Result<()
     Ok(())
 }
 
-fn remove_old_copies(remote: &Remote, new: &str, keep: NonZeroUsize) -> Result<(), Box<dyn Error>> {
-    for name in outdated(&remote.list()?, new, keep) {
+fn remove_old_copies(
+    remote: &Remote,
+    new: &str,
+    keep: NonZeroUsize,
+    is_empty: bool,
+) -> Result<(), Box<dyn Error>> {
+    let mut listing = remote.list()?;
+    if is_empty {
+        spare_keys(&mut listing, |name| remote.manifest(name).ok());
+    }
+    for name in outdated(&listing, new, keep) {
         remote.remove(name)?;
         println!("Removed {}.", remote.path(name));
     }

@@ -66,6 +66,9 @@ pub fn find(path: &Path) -> Result<Vec<Target>, String> {
         }
     }
     if found.is_empty() {
+        if let Some(hint) = crate::backup::point_to_latest(path) {
+            return Err(format!("{} {hint}", path.display()));
+        }
         return Err(format!(
             "{} has no manifest, no {SNAPSHOT} and no {JOURNALS}: name the file to check.",
             path.display()

@@ -55,6 +55,9 @@ impl Source {
 
     fn of_snapshot(path: &Path, progress: &Progress) -> Result<Source, Box<dyn Error>> {
         crate::input::refuse_unless_plain(path)?;
+        if let Some(hint) = crate::backup::point_to_latest(path) {
+            return Err(format!("the directory {hint}").into());
+        }
         if path.is_dir() {
             return Err(
                 "the directory has no manifest.json: name a backup, or a snapshot such as dump.rdb".into()
