@@ -27,6 +27,15 @@ fn a_file_that_a_node_would_refuse_is_invalid() {
         ("dir missing", "Can't chdir"),
         ("port 0", "not listen anywhere"),
         ("tls-port 6379", "are the same"),
+        ("admin-port 6379", "port and admin-port are the same"),
+        ("cluster-enabled yes; cluster-port 6379", "port and cluster-port are the same"),
+        ("cluster-enabled yes; port 60000", "too high"),
+        ("bind 192.0.2.1", "port 6379 cannot be opened"),
+        ("bind 127.0.0.1 127.0.0.1", "port 6379 cannot be opened"),
+        ("admin-port 1; admin-bind 192.0.2.1", "admin-port 1 cannot be opened"),
+        ("logfile missing/log", "logfile needs the directory missing"),
+        ("unixsocket missing/socket", "unixsocket needs"),
+        ("cluster-enabled yes; cluster-config-file missing/nodes.conf", "cluster-config-file needs"),
         ("tls-port 1; tls-auth-clients no; tls-cert-file missing.crt; tls-key-file missing.key", "missing."),
     ] {
         let Answer { code, text } = check("node.conf", lines);
@@ -47,6 +56,7 @@ fn each_risk_of_a_valid_file_is_one_warning() {
     let users = ca.write("users.acl", "user default on >secret +@all\n");
     for (lines, warning) in [
         ("", None),
+        ("logfile log; admin-port 6379; admin-bind 127.0.0.2", None),
         ("bind *; user default off", None),
         (&format!("bind *; aclfile {users}"), None),
         ("bind *", Some("Protected mode")),

@@ -93,6 +93,8 @@ fn the_files_of_each_shape_pass_the_check_without_a_warning() {
         for (path, text) in written {
             assert!(text.contains(line), "{text}");
             let folder = path.parent().expect("a host's folder").to_string_lossy();
+            // This machine lacks the addresses of the hosts.
+            let text = text + "bind *\nadmin-bind *\n";
             fs::write(&path, text.replace("/etc/ringslot", &folder)).expect("our own file");
             let report = tools::run_ok(&["check", &path.to_string_lossy()]);
             assert!(report.ends_with("is valid\n"), "{options}: {report}");
