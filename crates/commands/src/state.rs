@@ -3,6 +3,7 @@
 //! Not here: the commands that read and change this state, and the contexts through which they reach it (`framework.rs`).
 
 pub mod acl_log;
+pub mod change_gate;
 pub mod command_log;
 pub mod core_ports;
 pub(crate) mod event_topics;

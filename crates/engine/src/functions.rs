@@ -123,13 +123,15 @@ impl Engine {
         Ok(())
     }
 
-    /// Returns whether the ledger of `config-cluster` gets these libraries of a client. Fails if one is too large for that.
+    /// Returns whether the ledger of `config-cluster` gets these libraries of a client. Fails if one is too large for that, or if
+    /// the client may not change the cluster.
     fn shares_libraries(&self, session: &Session, codes: &[impl AsRef<[u8]>]) -> Result<bool, CommandError> {
         match self.config.config_cluster() && session.stream.is_none() {
             true if codes.iter().any(|code| code.as_ref().len() > MOST_SHARED_BYTES) => {
                 Err(CommandError::library_too_large_to_share())
             }
-            is_shared => Ok(is_shared),
+            true => self.facts.node.change_gate.check(session.user).map(|()| true),
+            false => Ok(false),
         }
     }
 

@@ -252,6 +252,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
         command_logs: Arc::default(),
         migrations: Arc::default(),
         acl_log: Arc::default(),
+        change_gate: Arc::default(),
         latency_events: Arc::default(),
         recent_samples: Arc::default(),
         fullness: Arc::default(),

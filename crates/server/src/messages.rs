@@ -100,6 +100,8 @@ pub enum ToAdmin {
     IndexesChanged(Option<String>),
     /// Another node asks for the user `default`, or answers.
     Lockdown(Box<acl::lockdown::Origin<cluster::NodeId>>, Vec<u8>),
+    /// A node that has not heard its cluster has to repeat its question for the user `default`.
+    AskAgain,
     /// The stored data is loaded.
     Restored,
     /// A second has passed.

@@ -219,6 +219,74 @@ fn a_node_that_lacks_the_configured_password_of_its_cluster_takes_it() {
     }
 }
 
+/// Starts three members that share everything, each with an ACL file of this text. `default` has to take the password `pw`.
+fn three_members(users: &str) -> ([File; 3], [Server; 3]) {
+    let files = [(); 3].map(|()| File::with(users));
+    let servers = files
+        .each_ref()
+        .map(|file| node().with("config-cluster", "yes").with("aclfile", file.name()).start());
+    let ask = |at: usize, line: &str| say(&mut client_of(&servers[at], "default"), line);
+    for at in 0..3 {
+        ask(at, &format!("CLUSTER MEET 127.0.0.1 {}", servers[(at + 1) % 3].port())).ok();
+    }
+    for at in 0..3 {
+        await_true("they know each other", || ask(at, "CLUSTER NODES").text().matches("master").count() == 3);
+        ask(at, "CLUSTER SAVECONFIG").ok();
+    }
+    (files, servers)
+}
+
+#[test]
+fn a_member_that_has_lost_its_password_takes_no_anonymous_change() {
+    let (files, [a, b, c]) = three_members("user default on >pw ~* &* +@all\n");
+    let refuses = |server: &Server| {
+        let library = "#!lua name=l\nredis.register_function('f', function() end)";
+        for command in [
+            &["FUNCTION", "LOAD", library][..],
+            &["ACL", "SETUSER", "guest", "on", ">pw"],
+            &["CONFIG", "SET", "timeout", "77"],
+            &["CONFIG", "SET", "requirepass", "other"],
+            &["FUNCTION", "DELETE", "l"],
+            &["FUNCTION", "FLUSH"],
+        ] {
+            // A lockdown closes the connection.
+            let reply = server.client().try_call(command);
+            assert!(reply.iter().all(|it| it.is_error()), "{command:?}: {reply:?}");
+        }
+    };
+    files[0].write("");
+    let a = a.stop().start_again();
+    refuses(&a);
+    a.await_log("A rolling restart cannot remove a password");
+    assert!(!admits(&a, "guest", "pw"));
+
+    // The node hears nobody, and remembers the password.
+    let [a, b, _c] = [a, b, c].map(Server::crash);
+    let a = a.start_again();
+    refuses(&a);
+
+    // The node remembers nothing, and hears a minority.
+    let (a, b) = (a.crash(), b.start_again());
+    fs::remove_file(a.dir().join("nodes.conf.closed")).expect("it is there");
+    let a = a.start_again();
+    a.await_log("has or had one");
+    refuses(&a);
+    say(&mut a.client(), "CONFIG SET requirepass pw").ok();
+    assert!(has_new_password(&a, "default") && !admits(&b, "guest", "pw"));
+}
+
+#[test]
+fn a_cluster_without_a_password_takes_changes_while_nodes_are_down_or_get_one() {
+    let (files, [a, b, c]) = three_members("");
+    let [a, b, c] = [a, b, c].map(Server::crash);
+    let a = a.start_again();
+    say(&mut a.client(), "ACL SETUSER first on >pw").ok();
+    files[2].write("user default on >pw ~* &* +@all\n");
+    let (b, c) = (b.start_again(), c.start_again());
+    say(&mut b.client(), "ACL SETUSER second on >pw").ok();
+    await_true("the users spread", || ["first", "second"].iter().all(|user| admits(&c, user, "pw")));
+}
+
 #[test]
 fn requirepass_holds_in_a_cluster_that_shares_default_without_a_password() {
     let (member, new) = (node().start(), node().with("requirepass", "pw").start());

@@ -55,7 +55,7 @@ fn the_files_are_those_of_a_node_with_all_features() {
     let mut listed: BTreeSet<String> =
         first_cells.flat_map(names).filter(|name| !name.contains(' ')).collect();
     // These are written only on occasion.
-    let occasional = ["dump.rdb.aside-TIME", "stray-keys-TIME.rdb", "nodes.conf.synced"];
+    let occasional = ["dump.rdb.aside-TIME", "stray-keys-TIME.rdb", "nodes.conf.synced", "nodes.conf.closed"];
     occasional.iter().for_each(|name| assert!(listed.remove(*name), "{name}"));
     wait::until_ok("the node has the listed files", ringslot_tests::nodes::AGREE, || {
         let entries = fs::read_dir(server.dir()).expect("the node has a directory").flatten();

@@ -68,6 +68,7 @@ pub const TABLE: &[Command] = &[
 
 /// FUNCTION DELETE library-name
 fn delete(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    check_gate(cx)?;
     let functions = &cx.facts.node.functions;
     let mut attempt = cx.facts.node.repeats.attempt(cx.session, args);
     let is_name =
@@ -102,6 +103,13 @@ fn is_shared(cx: &Exec<'_>) -> bool {
     cx.config.config_cluster() && cx.session.stream.is_none()
 }
 
+fn check_gate(cx: &Exec<'_>) -> Result {
+    match is_shared(cx) {
+        true => cx.facts.node.change_gate.check(cx.session.user),
+        false => Ok(()),
+    }
+}
+
 fn note_change(cx: &mut Exec<'_>) {
     cx.effects.dirty += 1;
     if is_shared(cx) {
@@ -128,6 +136,7 @@ fn flush(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     if !is_flush(args) {
         return Err(CommandError::function_flush_option());
     }
+    check_gate(cx)?;
     let (functions, named) = (&cx.facts.node.functions, Named { flushes: true, names: Vec::new() });
     while !functions.replace(functions.version(), Vec::new(), is_shared(cx).then_some(&named)) {}
     // Redis counts FLUSH as a change even where there was no library.

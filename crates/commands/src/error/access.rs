@@ -130,6 +130,17 @@ impl CommandError {
         CommandError::Text(format!("ERR {why}").into())
     }
 
+    /// A node without a password does not know yet whether its cluster has one.
+    pub fn cluster_not_heard() -> CommandError {
+        CommandError::Text("LOADING This node has not heard its cluster yet".into())
+    }
+
+    /// A node without a password refuses a change that would reach nodes with one.
+    pub fn lacks_password_of_cluster() -> CommandError {
+        let text = "NOPERM This node lacks the password of its cluster, so the user 'default' cannot change users, directives or functions";
+        CommandError::Text(text.into())
+    }
+
     /// With `acl-cluster` or `config-cluster`, a change could not be written to the disk.
     pub fn not_stored(why: &str) -> CommandError {
         let text = format!(

@@ -97,6 +97,8 @@ pub struct NodeFacts {
     pub migrations: Arc<migration::Jobs>,
     /// The commands and logins that were refused.
     pub acl_log: Arc<crate::state::acl_log::AclLog>,
+    /// Whether clients without a password may change what the cluster shares.
+    pub change_gate: Arc<crate::state::change_gate::ChangeGate>,
     /// The events that took long.
     pub latency_events: Arc<crate::statistics::LatencyEvents>,
     /// The samples behind the charts of the console.

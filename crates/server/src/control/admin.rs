@@ -36,7 +36,6 @@ use crate::listening::{Addresses, ClearPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use crate::supervision::Supervisor;
 use crate::{listening, start};
-use acl::lockdown::Lockdown;
 use commands::exec::ControlAction;
 use commands::facts::{NodeFacts, ProcessFacts};
 use commands::{ControlExec, Run, Table};
@@ -102,8 +101,10 @@ pub struct Parts {
 
 /// Starts the executor, and on it the hub.
 pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
+    // The first verdict has to be in force before a core has clients.
+    let lockdown = lockdown::Guard::load(&parts.config, &parts.facts);
     // Writes wake this executor, and with epoll a wake-up costs a fraction of what it costs with io_uring.
-    spawn_executor("admin", runtime::Engine::Epoll, move |cx| run(cx, parts))
+    spawn_executor("admin", runtime::Engine::Epoll, move |cx| run(cx, parts, lockdown))
 }
 
 /// The executor's state.
@@ -113,7 +114,7 @@ struct Admin {
     shared_users: Option<users::SharedUsers>,
     shared_settings: Option<SharedSettings>,
     shared_indexes: Option<SharedIndexes>,
-    lockdown: Option<Lockdown<cluster::NodeId>>,
+    lockdown: Option<lockdown::Guard>,
     /// What the ACL file said when it was last read or written.
     filed_users: acl::Filed,
     config_file: Option<PathBuf>,
@@ -165,13 +166,13 @@ struct Waiting {
 }
 
 /// Handles messages until the node has to stop, and then stops the cores.
-async fn run(cx: Ctx, parts: Parts) {
+async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
     let Parts { config, config_file, facts, cores, bus, hub, mut inbox, sender, failure, is_loading, .. } =
         parts;
     let lines = Arc::clone(&hub.1.lines);
     super::hub::start(&cx, hub.1);
     let mut admin = Admin {
-        lockdown: lockdown::begin(&config),
+        lockdown,
         config,
         published: parts.published,
         shared_users: parts.stored_users.shared,
@@ -246,6 +247,7 @@ async fn run(cx: Ctx, parts: Parts) {
                 admin.tell_if_ready();
             }
             ToAdmin::Lockdown(from, text) => admin.receive_lockdown(*from, &text).await,
+            ToAdmin::AskAgain => admin.ask_again().await,
             ToAdmin::Users(from, text) => admin.receive_users(from, &text).await,
             ToAdmin::Settings(from, text) => admin.receive_settings(&cx, from, &text).await,
             ToAdmin::Core { message: node::ToAdmin::LibrariesChanged, .. } => {
@@ -260,6 +262,11 @@ async fn run(cx: Ctx, parts: Parts) {
             }
             ToAdmin::IndexesChanged(error) => admin.share_indexes(&cx, indexes::Event::Ended(error)).await,
             ToAdmin::Membership(membership) => {
+                let joins = admin.config.cluster_join().next().is_some();
+                admin
+                    .lockdown
+                    .iter_mut()
+                    .for_each(|it| it.state.handle_membership(membership.knows_others, joins));
                 admin.ask_for_password().await;
                 admin.share_indexes(&cx, indexes::Event::Place(membership)).await;
                 admin.note_membership(membership);
@@ -267,10 +274,13 @@ async fn run(cx: Ctx, parts: Parts) {
             }
             ToAdmin::Restored => {
                 admin.is_loading = false;
+                admin.lockdown.iter_mut().for_each(|it| it.state.handle_loaded());
                 admin.tell_if_ready();
             }
             ToAdmin::Second => {
-                admin.lockdown.iter_mut().for_each(Lockdown::handle_tick);
+                if let Some(guard) = &mut admin.lockdown {
+                    guard.handle_tick(&cx).await;
+                }
                 admin.ask_for_password().await;
                 admin.compare_users(&cx).await;
                 admin.compare_settings(&cx).await;
@@ -329,6 +339,7 @@ async fn run(cx: Ctx, parts: Parts) {
                 }
             }
         }
+        admin.follow_verdict(&cx, &sender).await;
     }
     admin.store_users(&cx).await;
     drop(admin.store_settings(&cx).await);
@@ -392,6 +403,12 @@ impl Admin {
             reply.clear();
             error.write(&mut reply);
             return self.answer(core, request.conn, reply).await;
+        }
+        if let Err(error) = self.check_change(request.session.user, &actions, &config) {
+            let Some(refused) = self.lockdown.as_mut().and_then(|guard| guard.hold(request)) else { return };
+            reply.clear();
+            error.write(&mut reply);
+            return self.answer(core, refused.conn, reply).await;
         }
         if actions.contains(&ControlAction::PublishConfig) {
             if let Err(error) = self.change_machine(cx, &mut config, args).await {
@@ -685,10 +702,11 @@ impl Admin {
 
     /// Sends a new configuration to the cores, the hub and the bus. Returns its number.
     async fn publish(&mut self, config: Config) -> u64 {
-        if let Some(state) = &mut self.lockdown {
-            state.handle_users(lockdown::is_open(&config));
-        }
         self.version += 1;
+        if let Some(guard) = &mut self.lockdown {
+            let threads = self.cores.len() + usize::from(self.bus.is_some());
+            guard.note_published(&self.config, &config, self.version, threads);
+        }
         self.config = Arc::new(config);
         self.published.set(Arc::clone(&self.config));
         crate::logging::configure(&self.config);
@@ -705,6 +723,7 @@ impl Admin {
 
     /// Counts an acknowledgement of a configuration, and sends the replies that have all of theirs.
     async fn applied(&mut self, version: u64) {
+        self.lockdown.iter_mut().for_each(|guard| guard.note_applied(version));
         if let Some(waiting) = self.waiting.iter_mut().find(|waiting| waiting.version == version) {
             waiting.missing -= 1;
         }
