@@ -24,6 +24,9 @@ def set_up(hosts: dict[str, Host], folder: Path, options: str, roles: list[str])
     steps = run("ringslot", "init", "--hosts", ",".join(hosts), "--to", folder, *options.split())
     for name, host in hosts.items():
         host.reset()
+        # Debian gives a host's own name a loopback address.
+        names = host.root / "etc/hosts"
+        names.write_text(names.read_text().replace(f"{host.address} ", "127.0.1.1 "))
         assert "warning" not in host.run(commands(steps, "hosts/HOST"), folder / "hosts" / name)
     status = host.shell(commands(steps, "ringslot status") + " --no-wait --json | tee status; exit $PIPESTATUS", folder)
 
@@ -65,6 +68,8 @@ def three_shards_with_names_outlast_a_host(hosts: list[Host]) -> None:
     in_sync = """export REDISCLI_AUTH=$(cat secrets/monitor.password)
         for node in '-h 10.0.0.'{1,2,3}' -p '{6379,6380}; do redis-cli --user monitor $node info | grep sync_commit_members:2; done"""
     until("all replicas are in sync", lambda: failure_of(*hosts[0].shell(in_sync, folder)))
+    views = hosts[0].run(in_sync.replace("info | grep sync_commit_members:2", "cluster nodes"), folder)
+    assert views.count(" 10.0.0.") == 6 * 6, views
     hosts[2].crash()
     until("all keys are back", lambda: failure_of(*hosts[0].shell(each_shard.format("get $key", "1"), folder)))
 

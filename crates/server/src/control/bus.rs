@@ -22,6 +22,7 @@ mod imports;
 mod keys;
 mod links;
 mod messages;
+mod names;
 mod opener;
 mod pacing;
 mod parts;
@@ -339,14 +340,6 @@ async fn tick(cx: Ctx, events: Sender<ToBus>) {
     }
 }
 
-/// Finds the addresses of a name, and tells the driver.
-async fn resolve(events: Sender<ToBus>, name: String) {
-    let found = runtime::control::resolve(&name).await;
-    let addresses =
-        found.inspect_err(|error| tracing::debug!("{name} has no address: {error}")).unwrap_or_default();
-    let _ = events.push(ToBus::Resolved(name, addresses)).await;
-}
-
 impl Driver {
     /// Tells the admin executor this node's place in its cluster, if that is not what it was `told` last.
     fn tell_membership(&self, told: &mut Option<Membership>) {
@@ -564,7 +557,9 @@ impl Driver {
                 Output::AskNodes { ip, port } => self.cx.spawn_kept(self.asker(ip, port).nodes()),
                 Output::RefuseReplicas(refuses) => self.tell_hub(ForCluster::RefuseReplicas(refuses)).await,
                 Output::Sync(orders) => self.tell_hub(ForCluster::Sync(orders)).await,
-                Output::Resolve(name) => self.cx.spawn_kept(resolve(self.events.clone(), name)),
+                Output::Resolve(name) => {
+                    self.cx.spawn_kept(names::resolve(self.events.clone(), Arc::clone(&self.config), name))
+                }
                 Output::Connect { link, ip, port } => self.connect(link, ip, port),
                 Output::Send { link, bytes } => self.send(link, bytes),
                 Output::Close { link } => self.close(link),
