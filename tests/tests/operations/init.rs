@@ -113,6 +113,7 @@ fn what_would_not_work_is_refused_and_leaves_nothing() {
         ("a,b,c --replicas 3", "host of its own"),
         ("a,b,c,d --shards 3", "evenly"),
         ("a,b,c --shards 4 --replicas 2", "half of the primaries"),
+        ("a,b,c --shards 3 --maxmemory 70%", "more than 100%"),
         ("a,b,c --shards 33", "at most"),
         ("a,b,c --shards 3 --one-address d", "one shard"),
         ("a,b,c --one-address a:6380", "port 6380 twice"),

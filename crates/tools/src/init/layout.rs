@@ -56,6 +56,10 @@ impl<'a> Layout<'a> {
         let usual = if options.one_address.is_some() { PORT_BEHIND_BALANCER } else { USUAL_PORT };
         let (port, on_each) = (options.port.unwrap_or(usual), (count / hosts) as u16);
         check_ports(options, port, on_each)?;
+        let percent = options.maxmemory.as_deref().and_then(|it| it.strip_suffix('%')?.parse::<u16>().ok());
+        if percent.is_some_and(|percent| on_each > 1 && percent.saturating_mul(on_each) > 100) {
+            return Err(format!("--maxmemory is the limit of each node, and the {on_each} nodes of a host would get more than 100%."));
+        }
         let of_host = |(index, host)| {
             (0..on_each).map(move |step| Node {
                 host,
