@@ -24,11 +24,14 @@ impl Path<'_> {
         self.is_plain() && self.is_singular() && !self.segments.iter().any(may_precede_array)
     }
 
-    /// Returns whether RedisJSON may take the path for another one. That module keeps the backslashes of a name that it adds, and
-    /// takes `$` before a space for a name.
+    /// Returns whether RedisJSON may take the path for another one. That module keeps the backslashes of a name that it adds,
+    /// drops the spaces with which a quoted name or string begins, and takes `$` before a space for a name.
     pub(super) fn has_disputed_spelling(&self) -> bool {
         let is_escaped = |segment: &Segment<'_>| matches!(&segment.selector, Selector::Name(name) if name.contains(&b'\\'));
-        self.text.contains(&b'\\') || self.text.starts_with(b"$ ") || self.segments.iter().any(is_escaped)
+        self.text.contains(&b'\\')
+            || self.text.starts_with(b"$ ")
+            || self.segments.iter().any(is_escaped)
+            || quotes_leading_space(self.text)
     }
 
     /// Returns bytes for the value within which the path reads and selects. Writes to two paths are independent of each other,
@@ -51,14 +54,28 @@ impl Path<'_> {
     }
 }
 
-/// Passes a wildcard, an index or a name without escapes, and the closing bracket. Returns what follows.
+/// Returns whether a space follows an opening quote, in a path without backslashes.
+fn quotes_leading_space(text: &[u8]) -> bool {
+    let mut open = None;
+    for pair in text.windows(2) {
+        match (open, pair[0]) {
+            (None, b'"' | b'\'') if pair[1] == b' ' => return true,
+            (None, quote @ (b'"' | b'\'')) => open = Some(quote),
+            (Some(quote), byte) if byte == quote => open = None,
+            _ => {}
+        }
+    }
+    false
+}
+
+/// Passes a wildcard, an index or a name without escapes or a leading space, and the closing bracket. Returns what follows.
 fn behind_brackets(inside: &[u8]) -> Option<&[u8]> {
     let behind = match inside {
         [b'*' | b'0', rest @ ..] => rest,
         [b'1'..=b'9', rest @ ..] | [b'-', b'1'..=b'9', rest @ ..] => {
             &rest[rest.iter().position(|byte| !byte.is_ascii_digit())?..]
         }
-        [quote @ (b'"' | b'\''), rest @ ..] => {
+        [quote @ (b'"' | b'\''), rest @ ..] if !rest.starts_with(b" ") => {
             let end = rest.iter().position(|byte| byte == quote || text::needs_escape(*byte))?;
             rest[end..].strip_prefix(&[*quote])?
         }

@@ -154,7 +154,7 @@ impl Plan<'_> {
     }
 }
 
-/// Returns the path of a place. Fails if a name has escapes.
+/// Returns the path of a place. Fails if a name has escapes or begins with a space.
 fn spell(mut value: Json<'_>, place: &[u32]) -> Option<Vec<u8>> {
     let mut path = vec![b'$'];
     for &rank in place {
@@ -169,5 +169,6 @@ fn spell(mut value: Json<'_>, place: &[u32]) -> Option<Vec<u8>> {
 }
 
 fn push_name(escaped: &[u8], path: &mut Vec<u8>) -> Option<()> {
-    (!escaped.contains(&b'\\')).then(|| path.extend([b"[\"", escaped, b"\"]"].into_iter().flatten()))
+    (!escaped.contains(&b'\\') && !escaped.starts_with(b" "))
+        .then(|| path.extend([b"[\"", escaped, b"\"]"].into_iter().flatten()))
 }

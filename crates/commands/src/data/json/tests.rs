@@ -317,6 +317,9 @@ fn a_write_that_differs_in_redis_json_fails_in_its_stream() {
         ("JSON.NUMPOWBY d $.n -1", both),
         ("JSON.SET d $..* [1]", both),
         (r#"JSON.SET d '$["a\\b"]' 1"#, both),
+        (r#"JSON.SET d '$[" a"]' 1"#, both),
+        (r#"JSON.DEL d '$.a[?(@ == " x")]'"#, both),
+        (r#"JSON.SET d '$["a b" ]' 1"#, none),
         ("JSON.MSET d $.x {} d $.x.y 1", both),
         ("JSON.MSET d $.x {} d $.xy 1", none),
     ] {
@@ -368,6 +371,8 @@ fn a_write_is_logged_so_that_redis_json_does_the_same() {
         ),
         ("JSON.SET d $ [1,2.5] FPHA FP32", "JSON.SET d $ [1.0,2.5]"),
         ("JSON.DEL d $.*", "JSON.DEL d"),
+        ("JSON.SET d $ {}", "JSON.SET d $ {}"),
+        (r#"JSON.SET d '$[" a"]' 1"#, r#"JSON.SET d $ {" a":1}"#),
         ("JSON.SET d $ {}", "JSON.SET d $ {}"),
         (r#"JSON.SET d '$["\n"]' 1"#, r#"JSON.SET d $ {"\n":1}"#),
     ] {
