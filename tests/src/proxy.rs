@@ -149,10 +149,10 @@ impl Shared {
                 None => true,
             }
         };
+        self.passed.fetch_add(bytes as u64, Ordering::SeqCst);
         if !may_pass {
             self.cut();
         }
-        self.passed.fetch_add(bytes as u64, Ordering::SeqCst);
         may_pass
     }
 
