@@ -77,6 +77,11 @@ impl Login {
     }
 }
 
+/// Returns a field of a reply to INFO. A missing field is empty.
+pub fn info_field<'i>(info: &'i str, name: &str) -> &'i str {
+    info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default()
+}
+
 /// Returns the first line of a file.
 pub fn read_password(path: &Path) -> Result<Vec<u8>, String> {
     let in_file = |error| format!("cannot read the password in {}: {error}", path.display());

@@ -9,7 +9,7 @@
 //!    disk gives that one to a replica which comes later. Its offset tells this, and then the node is asked again.
 //! 2. The file is read while it comes: its version, its structure, the number of its keys and its checksum.
 
-use crate::client::{Address, Client, Login};
+use crate::client::{info_field, Address, Client, Login};
 use crate::key_reader::LONGEST_STRING;
 use crate::transport::Stream;
 use indicatif::ProgressBar;
@@ -151,10 +151,9 @@ fn unreadable(address: &Address, why: &dyn Error) -> String {
 
 /// Returns the position that INFO replication tells.
 fn position(info: &str) -> StreamPosition {
-    let field = |name: &str| info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
     StreamPosition {
-        id: field("master_replid").unwrap_or_default().to_owned(),
-        offset: field("master_repl_offset").and_then(|offset| offset.parse().ok()).unwrap_or(0),
+        id: info_field(info, "master_replid").to_owned(),
+        offset: info_field(info, "master_repl_offset").parse().unwrap_or(0),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The users of a new set-up, their passwords, and the secret of the cluster bus.
 
+use crate::snapshot::hexadecimal;
 use sha2::{Digest, Sha256};
 use std::fs::File;
 use std::io::Read;
@@ -57,7 +58,7 @@ impl Secrets {
         let mut bytes = [[0; 32]; 6];
         let read = File::open(RANDOMNESS).and_then(|mut file| file.read_exact(bytes.as_flattened_mut()));
         read.map_err(|error| format!("cannot read {RANDOMNESS}: {error}"))?;
-        let [of_bus, passwords @ ..] = bytes.map(|secret| hex(&secret));
+        let [of_bus, passwords @ ..] = bytes.map(|secret| hexadecimal(&secret));
         Ok(Secrets { passwords, of_bus })
     }
 
@@ -67,10 +68,11 @@ impl Secrets {
 
     /// Returns the line that defines a user, with the hash of the password.
     pub fn line(&self, user: User) -> String {
-        format!("user {} on #{} {}", user.name(), hex(&Sha256::digest(self.password(user))), user.rules())
+        format!(
+            "user {} on #{} {}",
+            user.name(),
+            hexadecimal(&Sha256::digest(self.password(user))),
+            user.rules()
+        )
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -1,6 +1,6 @@
 //! Finds out whether a node of the target may have lost keys after it has acknowledged them.
 
-use crate::client::{Address, Client, Login};
+use crate::client::{info_field, Address, Client, Login};
 use std::error::Error;
 
 /// What a primary tells about itself before the restore.
@@ -26,21 +26,18 @@ impl Baseline {
 
 /// Compares two replies to INFO.
 fn loss_between(before: &str, after: &str) -> Option<String> {
-    if ["run_id", "role"].iter().any(|name| field(before, name) != field(after, name)) {
+    if ["run_id", "role"].iter().any(|name| info_field(before, name) != info_field(after, name)) {
         return Some(
             "has restarted or become a replica during the restore. Restore again with --merge.".into(),
         );
     }
-    let [before, after] = [before, after].map(|info| field(info, "evicted_keys").parse::<u64>().unwrap_or(0));
+    let [before, after] =
+        [before, after].map(|info| info_field(info, "evicted_keys").parse::<u64>().unwrap_or(0));
     // CONFIG RESETSTAT lets the counter begin anew.
     let evicted = after.checked_sub(before).unwrap_or(after);
     (evicted > 0).then(|| {
         format!("has evicted {evicted} keys during the restore. Raise its maxmemory, and restore again with --merge.")
     })
-}
-
-fn field<'i>(info: &'i str, name: &str) -> &'i str {
-    info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default()
 }
 
 #[cfg(test)]

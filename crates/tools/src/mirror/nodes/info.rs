@@ -1,5 +1,7 @@
 //! A reply to INFO. Managed servers leave fields out, so a missing field is empty or zero.
 
+use crate::client::info_field;
+
 #[derive(Clone, Debug, Default)]
 pub struct Info(pub String);
 
@@ -9,7 +11,7 @@ impl Info {
     }
 
     pub fn text(&self, name: &str) -> &str {
-        self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default()
+        info_field(&self.0, name)
     }
 
     pub fn number(&self, name: &str) -> u64 {

@@ -69,7 +69,7 @@ pub struct Side {
     pub url: Url,
     purpose: Purpose,
     is_cluster: bool,
-    /// Who is asked for the primaries, and who comes next if that fails.
+    /// The node or Sentinel that is asked for the primaries, and the addresses that are tried in turn if it fails.
     guide: Option<Client>,
     guides: VecDeque<Address>,
     connections: BTreeMap<Address, Connection>,
