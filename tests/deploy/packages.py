@@ -52,7 +52,7 @@ def assert_notices_are_whole(notices: str) -> None:
 def assert_documents_are_whole(folder: Path, program: Path) -> None:
     assert_links_lead_somewhere(folder)
     manual = "".join(page.read_text() for page in folder.rglob("manual/*.md"))
-    named = set(re.findall(r"\bdeploy/[\w./-]*\w", manual)) - {"deploy/Dockerfile", "deploy/pgo.sh"}
+    named = set(re.findall(r"(?<!tests/)\bdeploy/[\w./-]*\w", manual)) - {"deploy/Dockerfile", "deploy/pgo.sh"}
     assert "deploy/haproxy.cfg" in named
     for file in named:
         assert (folder / file).exists(), file
