@@ -75,11 +75,6 @@ impl<'p> Path<'p> {
         self.projection.is_none() && self.segments.iter().all(Segment::is_singular)
     }
 
-    /// Returns the number of segments.
-    pub fn depth(&self) -> usize {
-        self.segments.len()
-    }
-
     /// Returns the name with which the path ends, escaped.
     pub fn last_name(&self) -> Option<&[u8]> {
         match self.segments.last()? {

@@ -3,7 +3,7 @@
 //! A new root takes the place of the old document, which is freed in steps. The key keeps its expiry.
 
 use super::change::{apply, Request};
-use super::portable::{has_dependent_triples, log_steps, redis_json_may_differ, whole};
+use super::portable::{has_dependent_triples, is_portable_mset, log_steps, whole};
 use super::{budget, is, last_path, origin, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
@@ -185,7 +185,7 @@ pub(super) fn mset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         budget: budget(is_copy),
         roots: BTreeMap::new(),
         edited: Vec::new(),
-        steps: (cx.effects.wanted && redis_json_may_differ(args)).then(BTreeMap::new),
+        steps: (cx.effects.wanted && !is_portable_mset(args)).then(BTreeMap::new),
     };
     let triples = || (1..args.len()).step_by(3);
     if let Err(error) = triples().try_for_each(|at| all.set(cx, args, at)) {

@@ -291,10 +291,6 @@ fn a_pattern_is_compiled_once_for_all_documents() {
     node.check(&line, &format!("*50{}", r#" $5 ["A"]"#.repeat(50)));
 }
 
-fn may_differ(line: &str) -> bool {
-    super::portable::redis_json_may_differ(resp::OwnedBatch::of(&line.split(' ').collect::<Vec<_>>()).args(0))
-}
-
 #[test]
 fn a_write_that_differs_in_redis_json_fails_in_its_stream() {
     let (none, stack, both) = ([false, false], [true, false], [true, true]);
@@ -331,25 +327,20 @@ fn a_write_that_differs_in_redis_json_fails_in_its_stream() {
             node.run(line).contains("another effect in RedisJSON")
         });
         assert_eq!(fails, expected, "{line}");
-        assert!(expected == none || may_differ(line), "{line}");
     }
 }
 
 #[test]
-fn the_arguments_tell_that_usual_writes_are_the_same_in_redis_json() {
-    for line in [
-        "SET k v",
-        "JSON.GET d $..*",
-        "json.set d $.a[-1]['b'] 1 NX",
-        "JSON.DEL d",
-        "JSON.DEL d .a.b",
-        "JSON.NUMINCRBY d n 1",
-        "JSON.STRAPPEND d \"x\"",
-        "JSON.MSET d $.a 1 d $.b 1 e $ 1",
+fn the_arguments_tell_whether_an_mset_is_the_same_in_redis_json() {
+    for (line, expected) in [
+        ("JSON.MSET d $.a 1 d $.b[-1] 1 e $ 1", true),
+        ("JSON.MSET d $.x {} d $.x.y 1", false),
+        ("JSON.MSET d $.a 1 e $..b 1", false),
+        ("JSON.MSET d $[ 1", false),
     ] {
-        assert!(!may_differ(line), "{line}");
+        let batch = resp::OwnedBatch::of(&line.split(' ').collect::<Vec<_>>());
+        assert_eq!(super::portable::is_portable_mset(batch.args(0)), expected, "{line}");
     }
-    assert!(["JSON.FORGET d $.a", "JSON.SET d $[ 1", "JSON.NEWER d"].into_iter().all(may_differ));
 }
 
 #[test]
