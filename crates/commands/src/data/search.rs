@@ -10,7 +10,7 @@ pub(super) use define::{confirm, drop_all};
 
 use crate::error::{CommandError, Denial, Way};
 use crate::framework::rights::{log_denial, Call};
-use crate::framework::table::{Categories, Command, EveryCore, Flags, Run};
+use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::Exec;
 use crate::state::acl_log::LONGEST_NAME;
 use crate::state::search::Defined;
@@ -22,7 +22,7 @@ type Outcome<T = ()> = Result<T, CommandError>;
 
 const fn defining(name: &'static str, arity: i16, tour: EveryCore) -> Command {
     let command = Command::running(name, Run::EveryCore(tour)).arity(arity).asking(|_, _| Ok(None));
-    command.flags(&[Flags::WRITE]).acl(Categories::SEARCH)
+    command.flags(&[Flags::WRITE]).acl(Categories::SEARCH).with_trait(Trait::DefinesIndex)
 }
 
 const fn reading(name: &'static str, arity: i16, run: Run) -> Command {

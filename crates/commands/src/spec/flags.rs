@@ -211,6 +211,8 @@ pub enum Trait {
     SetsSlot,
     /// The command shows how much memory the node uses, with that of its clients.
     ShowsMemory,
+    /// The command changes an index or an alias. Keys that it deletes are logged by commands of their own.
+    DefinesIndex,
 }
 
 /// A set of traits.

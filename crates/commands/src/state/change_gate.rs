@@ -5,7 +5,7 @@ use acl::lockdown::Verdict;
 use acl::UserId;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// The verdict in force, which is [`Verdict::Take`] at first.
+/// The verdict in force. The default is [`Verdict::Take`].
 #[derive(Debug, Default)]
 pub struct ChangeGate(AtomicU8);
 
