@@ -70,6 +70,8 @@ OLD_BINARY ?=
 KERNELS ?= 6.1 6.12
 # The steps of `make release-check`, as patterns such as `sim-*`. By default, all that have not passed yet.
 STEPS ?=
+# After a repair of the program: the steps that it can touch. The others keep the results of the run before.
+REPEAT ?=
 # A part of `make test` or `make test-all`: the tests of a crate, or of files in tests/tests/. ONLY keeps the tests of the crate
 # that have this text in their names, or those of the suite whose names begin with it.
 CRATE ?=
@@ -292,8 +294,8 @@ released: compiler
 	@scripts/build-commit.sh $(RELEASED) "$(TARGET)/released"
 
 .PHONY: release-check
-release-check: ## Run all long checks on the program that `make dist` packs; some hours, needs root [STEPS]
-	@scripts/release-check.sh "$(TARGET)" $(foreach pattern,$(STEPS),'$(pattern)')
+release-check: ## Run all long checks on the program that `make dist` packs; some hours, needs root [STEPS REPEAT]
+	@REPEAT="$(REPEAT)" scripts/release-check.sh "$(TARGET)" $(foreach pattern,$(STEPS),'$(pattern)')
 
 .PHONY: soak
 soak: compiler python node $(if $(BINARY),,build) ## Run real applications beside snapshots, moves and crashes [SETTING TOGETHER MINUTES MEGABYTES SEED EVENTS BINARY ENGINE]

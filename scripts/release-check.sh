@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Runs all long checks on the program that `make dist` packs. With patterns such as 'sim-*', it runs only the steps that match.
 #
-#     scripts/release-check.sh TARGET [PATTERN ...]
+#     [REPEAT='PATTERN ...'] scripts/release-check.sh TARGET [PATTERN ...]
 #
-# Each step leaves a log, and a mark when it has passed, in a folder of TARGET/release-check. A second run goes on with the steps
-# that have no mark. The folder is named after the committed source of the program, so a change of that source begins anew.
+# Each step leaves a log in a folder of TARGET/release-check, and a mark with the commit on which it has passed. A second run goes on
+# with the steps that have no mark. The folder is named after the committed source of the program, so a change of that source begins
+# anew. After a small repair, REPEAT names the steps that the repair can touch. The other steps then keep their marks from the run
+# before, but for `dist`, and the result names them.
 set -euo pipefail
 target="$1"
 shift
@@ -16,24 +18,52 @@ if [ -n "$(git status --porcelain -- "${source_of_program[@]}")" ]; then
 fi
 work="$target/release-check/$(git ls-files --stage -- "${source_of_program[@]}" | git hash-object --stdin | cut -c -12)"
 program="$work/bin/ringslot"
-mkdir -p "$work"
-left=() failed=()
+commit="$(git rev-parse --short HEAD)"
+left=() failed=() kept=()
+
+# matches NAME PATTERN ...
+matches() {
+    local name="$1" pattern
+    shift
+    for pattern; do
+        [[ $name != $pattern ]] || return 0
+    done
+    return 1
+}
+
+# Links the marks of the folder $1, but for the steps to repeat.
+keep_marks() {
+    local mark repeated
+    read -ra repeated <<<"$REPEAT"
+    for mark in "$1"/*.passed; do
+        [ ! -e "$mark" ] || matches "$(basename "$mark" .passed)" dist "${repeated[@]}" || ln -sr "$mark" "$work"
+    done
+}
+
+if [ ! -d "$work" ]; then
+    mkdir -p "$work"
+    [ -z "${REPEAT:-}" ] || keep_marks "$target/release-check/latest"
+elif [ -n "${REPEAT:-}" ]; then
+    echo "REPEAT is for the first run after a change of the program's source. To repeat a step, remove its mark in $work." >&2
+    exit 1
+fi
+ln -sfnr "$work" "$target/release-check/latest"
 
 # step NAME COMMAND ...
 step() {
-    local name="$1" began=$SECONDS pattern is_chosen=
+    local name="$1" began=$SECONDS mark="$work/$1.passed"
     shift
-    [ ! -e "$work/$name.passed" ] || return 0
-    for pattern in "${patterns[@]}"; do
-        [[ $name != $pattern ]] || is_chosen=yes
-    done
-    if [ -z "$is_chosen" ]; then
+    if [ -e "$mark" ]; then
+        [ ! -L "$mark" ] || kept+=("$name@$(cat "$mark")")
+        return
+    fi
+    if ! matches "$name" "${patterns[@]}"; then
         left+=("$name")
         return
     fi
     echo "==> $name"
     if "$@" >"$work/$name.log" 2>&1; then
-        touch "$work/$name.passed"
+        echo "$commit" >"$mark"
         echo "==> $name: passed in $((SECONDS - began)) s"
     else
         tail -n 30 "$work/$name.log"
@@ -67,12 +97,15 @@ for suites in test test-long test-programs test-epoll test-moments test-memory t
     step $suites check $suites
 done
 step test-kubernetes kubernetes
+# The samples for these two are not part of this repository.
+[ -z "${RINGSLOT_RDB_SAMPLES:-}" ] || step test-samples make test-samples
+[ -z "${RINGSLOT_SEARCH_SAMPLES:-}" ] || step test-recorded make test-recorded
 step miri make miri
 for setting in standalone cluster sync small; do
     step soak-$setting check soak SETTING=$setting MINUTES=15
 done
-for part in cores:20000 crowds:500 disks:300 progress:1000 clusters:50 forming:1000 growing:300 spreading:200 rollouts:500 settings:200 \
-    types:1000 search:300 moves:1000 sync:1000 small:300 failovers:1000 large:5; do
+for part in cores:20000 parking:2000 crowds:500 disks:300 progress:1000 clusters:50 forming:1000 growing:300 spreading:200 reports:200 \
+    rollouts:500 settings:200 types:1000 search:300 moves:1000 sync:1000 small:300 failovers:1000 large:5; do
     step "sim-${part%:*}" make sim PART="${part%:*}" SEEDS="${part#*:}"
 done
 for file in tests/fuzz/fuzz_targets/*.rs; do
@@ -80,6 +113,9 @@ for file in tests/fuzz/fuzz_targets/*.rs; do
     step "fuzz-$name" make fuzz FUZZ_TARGETS="$name" FUZZ_SECONDS=120
 done
 
+[ -n "${RINGSLOT_RDB_SAMPLES:-}" ] || echo "==> left out without RINGSLOT_RDB_SAMPLES: test-samples"
+[ -n "${RINGSLOT_SEARCH_SAMPLES:-}" ] || echo "==> left out without RINGSLOT_SEARCH_SAMPLES: test-recorded"
+[ ${#kept[@]} -eq 0 ] || echo "==> passed before a repair, and not repeated: ${kept[*]}"
 [ ${#left[@]} -eq 0 ] || echo "==> not run yet: ${left[*]}"
 if [ ${#failed[@]} -gt 0 ]; then
     echo "==> FAILED: ${failed[*]}"
