@@ -14,18 +14,33 @@ use ringslot_tests::generator::{Family, Generator, Group, Step};
 use ringslot_tests::nodes::{
     add_replica, await_cluster, await_in_sync_set, await_synchronization, create, is_primary, moved_to,
 };
+use ringslot_tests::one_address::Shard;
 use ringslot_tests::program::Program;
+use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{differences, info, is_forgotten};
+use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
 use ringslot_tests::writes::Writes;
 
 use super::mixed_failovers::{fail_over_both_ways, promote};
+use crate::access::acl::say;
 
 const PATIENCE: Duration = Duration::from_secs(120);
 /// Commands that would remove the writes of the account, or change a connection or a node.
 const LEFT_OUT: [&str; 8] = ["FLUSHALL", "FLUSHDB", "SWAPDB", "SELECT", "CONFIG", "CLIENT", "HELLO", "RESET"];
 const LIBRARY: &str = "#!lua name=kept\nredis.register_function('one', function() return 1 end)";
+const SECRET: (&str, &str) = ("cluster-secret", "a-secret-that-is-long-enough-for-the-bus");
+/// What the last release is given to store, a question about that, and the first number of the answer.
+const STORED: [(&str, &str, i64); 7] = [
+    (r#"JSON.SET kept:{a} $ {"n":[1,2,3]}"#, "JSON.ARRLEN kept:{a} .n", 3),
+    (r#"JSON.SET kept:{b} $ {"n":[4]}"#, "JSON.ARRLEN kept:{b} .n", 1),
+    ("FT.CREATE kept ON JSON PREFIX 1 kept: SCHEMA $.n[0] AS n NUMERIC", "FT.SEARCH kept * NOCONTENT", 2),
+    ("BF.ADD kept-bloom x", "BF.EXISTS kept-bloom x", 1),
+    ("CF.INSERT kept-cuckoo ITEMS x x", "CF.COUNT kept-cuckoo x", 2),
+    ("VADD kept-vectors VALUES 3 1 0 0 x", "VDIM kept-vectors", 3),
+    ("HSETEX kept-hash EXAT 4000000000 FIELDS 1 f v", "HEXPIRETIME kept-hash FIELDS 1 f", 4_000_000_000),
+];
 
 #[test]
 #[ignore = "needs the last release: make test-upgrade"]
@@ -36,11 +51,10 @@ fn with_rdb_files() {
 #[test]
 #[ignore = "needs the last release: make test-upgrade"]
 fn with_an_aof_native_snapshots_a_secret_and_shared_users() {
-    let secret = ("cluster-secret", "a-secret-that-is-long-enough-for-the-bus");
     upgrade_and_go_back(&[
         ("appendonly", "yes"),
         ("snapshot-format", "native"),
-        secret,
+        SECRET,
         ("acl-cluster", "yes"),
     ]);
 }
@@ -61,6 +75,79 @@ fn a_half_upgraded_cluster_fails_over_both_ways() {
 #[ignore = "needs the last release: make test-upgrade"]
 fn a_half_upgraded_cluster_with_sync_commit_fails_over_both_ways() {
     fail_over_both_ways(&last_release(), true);
+}
+
+/// Each node is stopped in whatever role it has, so both versions relay clients to each other, and share their settings.
+#[test]
+#[ignore = "needs the last release: make test-upgrade"]
+fn with_one_address_and_shared_settings() {
+    let old = last_release();
+    let setup = Setup::of(&old).cores(2).with("appendonly", "yes").with(SECRET.0, SECRET.1);
+    let mut shard = Shard::start(&setup.with("config-cluster", "yes"), 3);
+    store(&shard.servers[0]);
+    let mut count = 0;
+    share_setting(&shard.servers, 0, count);
+    for program in [Program::subject(), old] {
+        for at in 0..3 {
+            restart(&mut shard.servers, at, &program);
+            await_cluster(&shard.servers);
+            await_setting(&shard.servers, count);
+            for primary in [(at + 1) % 3, at] {
+                shard.hand_over(primary);
+                for node in 0..3 {
+                    count += 1;
+                    assert_eq!(say(&mut shard.client(node), "INCR count").integer(), count);
+                }
+                share_setting(&shard.servers, primary, count);
+                assert_is_stored(&shard.servers[primary]);
+            }
+        }
+    }
+}
+
+fn share_setting(nodes: &[Server], from: usize, value: i64) {
+    say(&mut nodes[from].client(), &format!("CONFIG SET slowlog-max-len {value}")).ok();
+    await_setting(nodes, value);
+}
+
+fn await_setting(nodes: &[Server], value: i64) {
+    for node in nodes {
+        wait::until_ok("the node has the shared setting", PATIENCE, || {
+            let found = say(&mut node.client(), "CONFIG GET slowlog-max-len").items()[1].text();
+            (found == value.to_string()).then_some(()).ok_or(found)
+        });
+    }
+}
+
+/// Sends a line to a node, and follows a redirect.
+fn routed(node: &Server, line: &str) -> Value {
+    let args: Vec<&str> = line.split(' ').collect();
+    let reply = node.client().call(&args);
+    moved_to(&reply).map_or(reply, |port| Client::to_port(port).call(&args))
+}
+
+fn store(primary: &Server) {
+    for (line, ..) in STORED {
+        let reply = routed(primary, line);
+        assert!(!reply.is_error(), "{line}: {reply:?}");
+    }
+}
+
+/// An index is built in the background after a start, so this waits for the answers.
+fn assert_is_stored(primary: &Server) {
+    for (_, question, expected) in STORED {
+        wait::until_ok(question, PATIENCE, || match routed(primary, question) {
+            Value::Integer(found) if found == expected => Ok(()),
+            Value::Array(items) if items.first() == Some(&Value::Integer(expected)) => Ok(()),
+            other => Err(format!("{other:?}")),
+        });
+    }
+}
+
+fn restart(nodes: &mut Vec<Server>, at: usize, program: &Program) {
+    let stopped = nodes.remove(at).stop();
+    assert!(stopped.status.success(), "{}", stopped.status);
+    nodes.insert(at, stopped.replaced_by(program).start_again());
 }
 
 fn last_release() -> Program {
@@ -85,6 +172,7 @@ fn upgrade_and_go_back(directives: &[(&str, &str)]) {
             writes.go_on_during(|| cluster.under_random_commands(seed, step));
             writes.assert_none_is_lost();
             cluster.assert_copies_are_equal();
+            cluster.nodes.iter().filter(|node| is_primary(node)).for_each(assert_is_stored);
         }
         assert!(cluster.nodes.iter().all(|node| node.program().path == program.path));
         println!("all nodes run {program}, and have all {} writes", writes.count());
@@ -108,6 +196,7 @@ impl Cluster {
         for primary in &cluster.nodes[..3] {
             assert_eq!(primary.client().call(&["FUNCTION", "LOAD", LIBRARY]).text(), "kept");
         }
+        store(&cluster.nodes[0]);
         cluster
     }
 
@@ -125,9 +214,7 @@ impl Cluster {
 
     fn restart_replicas(&mut self, program: &Program) {
         for at in self.replicas() {
-            let stopped = self.nodes.remove(at).stop();
-            assert!(stopped.status.success(), "{}", stopped.status);
-            self.nodes.insert(at, stopped.replaced_by(program).start_again());
+            restart(&mut self.nodes, at, program);
             self.settle();
         }
     }
@@ -175,9 +262,16 @@ fn send_random_commands(seed: u64, ports: &[u16], end: &Receiver<()>) -> usize {
         [Generic, Bits, List, Hash, Set, SortedSet, Stream, Geo, Sort].into_iter().chain(newer).collect();
     let (mut generator, mut clients, mut succeeded) =
         (Generator::new(seed, true, &groups), HashMap::new(), 0);
+    let mut random = Random::new(seed);
     loop {
-        for (number, step) in generator.sequence(200).into_iter().flatten().enumerate() {
-            let Step::Command { args, .. } = step else { continue };
+        let usual = generator.sequence(200).into_iter().flatten().filter_map(|step| match step {
+            Step::Command { args, .. } => Some(args),
+            _ => None,
+        });
+        let further =
+            (0..50).map(|_| workloads::of_further_types("{further}", &mut |bound| random.next_u64() % bound));
+        let further = further.map(|args| args.into_iter().map(String::into_bytes).collect());
+        for (number, args) in usual.chain(further).enumerate() {
             if is_forgotten(&args)
                 || LEFT_OUT.iter().any(|name| args[0].eq_ignore_ascii_case(name.as_bytes()))
             {
