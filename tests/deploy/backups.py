@@ -15,8 +15,8 @@ from pathlib import Path
 from string import Template
 
 from helm import render
+from manual import block
 from sandbox import SOURCE, WORK, failure_of, main, run, start, until
-from units import block
 
 MANUAL = (SOURCE / "docs/manual/backup.md").read_text()
 REMOTE, STATE = "s3://backups/production", WORK / "state"

@@ -8,11 +8,12 @@ import os
 import re
 import subprocess
 import uuid
+from collections.abc import Iterable
 from pathlib import Path
 
-from sandbox import SOURCE, WORK, run, start
+from sandbox import DEADLINE_S, SOURCE, WORK, run, start
 
-NUMBERS = [1, 2, 3, 10, 20]
+NUMBERS = (1, 2, 3, 10, 20)
 ETC = {
     "passwd": "root:x:0:0::/:/bin/sh\n",
     # The user namespace has only one group.
@@ -53,15 +54,23 @@ class Host:
         return ["nsenter", f"--target={self.keeper.pid}", *self.spaces, "bash", "-ec", f"cd {folder}\n{commands}"]
 
     def run(self, commands: str, folder: Path = WORK) -> str:
-        """Runs commands, and then starts the units that they have asked for. Returns the output."""
+        """Runs commands, and then stops and starts units as the commands have asked. Returns the output."""
         output = run(*self.shell('systemctl() { echo "@systemctl $*"; }\n' + commands, folder))
-        for units in re.findall(r"(?m)^@systemctl (?:enable --now|start|restart) (.*)", output):
+        for action, units in re.findall(r"(?m)^@systemctl (\w+ --now|start|restart|stop) (.*)", output):
             for unit in units.split():
-                self.start_unit(unit)
+                if action in ["disable --now", "stop", "restart"] and unit in self.services:
+                    self.stop(unit)
+                if action in ["enable --now", "start", "restart"]:
+                    self.start_unit(unit)
         return output
 
     def start(self, name: str, command: str, folder: Path = WORK) -> None:
         self.services[name] = start(f"{self.address}-{name}", *self.shell(f"exec {command}", folder))
+
+    def stop(self, name: str) -> None:
+        process = self.services.pop(name)
+        process.terminate()
+        process.wait(DEADLINE_S)
 
     def start_unit(self, unit: str) -> None:
         if unit == "haproxy":
@@ -95,12 +104,13 @@ class Host:
         run("sh", "-c", "rm -rf lib/* etc/ringslot/*", cwd=self.root)
 
 
-def make_hosts(program: Path) -> list[Host]:
-    """Makes the bridge and the hosts of NUMBERS, which have the program on their PATH."""
+def make_hosts(program: Path, numbers: Iterable[int] = NUMBERS) -> list[Host]:
+    """Makes the bridge and the hosts with these numbers, which have the program on their PATH."""
     (WORK / "bin").mkdir()
     (WORK / "bin/ringslot").symlink_to(program)
     os.environ["PATH"] = f"{WORK}/bin:{os.environ['PATH']}"
     # The hosts share the processors of one machine, and a full sync need not begin with five idle seconds.
-    os.environ["RINGSLOT_DEFAULTS"] = "cores 1\nrepl-diskless-sync-delay 0"
+    # Without the unit's limit on open files, nodes would lower maxclients, each to its own number.
+    os.environ["RINGSLOT_DEFAULTS"] = "cores 1\nrepl-diskless-sync-delay 0\nmaxclients 1000"
     run("sh", "-ec", "ip link add name hub up type bridge; ip address add 10.0.0.1/24 dev hub")
-    return [Host(number) for number in NUMBERS]
+    return [Host(number) for number in numbers]

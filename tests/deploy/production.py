@@ -13,8 +13,8 @@ from typing import Any
 
 import redis
 from hosts import Host, make_hosts
+from manual import block
 from sandbox import DEADLINE_S, SOURCE, WORK, failure_of, main, run, start, until
-from units import block
 
 SETUP = WORK / "ringslot-setup"
 CA = str(SETUP / "ca.crt")

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import redis
 from hosts import Host, make_hosts
+from manual import example
 from sandbox import SOURCE, WORK, failure_of, main, run, until
 
 
@@ -75,16 +76,16 @@ def three_shards_with_names_outlast_a_host(hosts: list[Host]) -> None:
 
 
 def the_recipe_for_one_address_works(hosts: list[Host]) -> None:
-    page = (SOURCE / "docs/manual/one-address.md").read_text()
-    of_node, of_balancer = re.findall(r"\n\n(    (?:port|bind) .*?\n)\n", page, re.DOTALL)
+    of_node = example("one-address", "conf", "plain-port").text
+    of_balancer = example("one-address", "haproxy", "bind").text
     for host in hosts:
         host.reset()
     of_node = of_node.replace("SECRET", secrets.token_hex(32))
     for host in hosts:
         (host.root / "etc/ringslot/ringslot.conf").write_text(of_node)
         host.start_unit("ringslot")
-    example = (SOURCE / "deploy/haproxy.cfg").read_text().splitlines(keepends=True)
-    (hosts[1].root / "etc/haproxy/haproxy.cfg").write_text("".join(example[:-4]) + of_balancer)
+    shipped = (SOURCE / "deploy/haproxy.cfg").read_text().splitlines(keepends=True)
+    (hosts[1].root / "etc/haproxy/haproxy.cfg").write_text("".join(shipped[:-4]) + of_balancer)
     hosts[1].start_unit("haproxy")
     ask = hosts[0].shell("redis-cli -h 10.0.0.2 -a PASSWORD info | grep sync_commit_members:3")
     until("the recipe has three copies behind one address", lambda: failure_of(*ask))

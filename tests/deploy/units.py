@@ -1,26 +1,15 @@
 """Follows the manual on machines with systemd: one service with the Debian package, and a cluster on three machines."""
 
-import re
 from contextlib import ExitStack
 from pathlib import Path
 
 from machines import Machine
-from sandbox import SOURCE
+from manual import block
 
 CONFIG = "/etc/ringslot/ringslot.conf"
 INSTALL = "apt-get install --yes /mnt/*.deb"
 # The start of each shell on a machine of the cluster.
 SHELL = "export REDISCLI_AUTH=secret; cd /root; "
-
-
-def block(page: str, text: str, **variables: str) -> str:
-    """Returns the commands of the one block of a page that has a text, with other values for some of its variables."""
-    blocks: list[str] = re.findall(r"```sh\n(.*?)```", (SOURCE / f"docs/manual/{page}.md").read_text(), re.DOTALL)
-    (commands,) = [commands for commands in blocks if text in commands]
-    for name, value in variables.items():
-        commands, count = re.subn(f"(?m)^{name}=.*", f"{name}={value}", commands)
-        assert count == 1, f"{name} in {commands}"
-    return commands
 
 
 def configure(machine: Machine, lines: str) -> None:

@@ -1,0 +1,175 @@
+"""Follows docs/manual/growing.md with its own commands, while a client writes: to several shards, and back."""
+
+import json
+import os
+import re
+import signal
+import subprocess
+import threading
+from pathlib import Path
+from typing import Any
+
+import redis
+from hosts import Host, make_hosts
+from manual import block, example
+from sandbox import DEADLINE_S, WORK, failure_of, main, run, start, until
+from set_ups import commands
+
+SETUP = WORK / "ringslot-setup"
+
+
+class Writer:
+    """Sets one new key after the other, and repeats a write that has failed."""
+
+    def __init__(self, client: Any, count: int = 0) -> None:
+        self.client, self.count = client, count
+        self.errors: list[Exception] = []
+        self.is_stopped = threading.Event()
+        self.thread = threading.Thread(target=self.write, daemon=True)
+        self.thread.start()
+        self.await_writes()
+
+    def write(self) -> None:
+        while not self.is_stopped.wait(0.01):
+            try:
+                self.client.set(f"key:{self.count}", self.count)
+                self.count += 1
+            except (redis.RedisError, redis.exceptions.RedisClusterException) as error:
+                self.errors.append(error)
+
+    def await_writes(self) -> None:
+        wanted = self.count + 30
+        until("the client writes", lambda: self.count < wanted and (self.count, self.errors[-1:]))
+
+    def stop(self) -> int:
+        """Returns the number of keys whose writes were acknowledged."""
+        self.await_writes()
+        self.is_stopped.set()
+        self.thread.join()
+        print(f"{self.count} keys are written, with these errors: {self.errors}")
+        return self.count
+
+
+def assert_has_keys(client: Any, count: int) -> None:
+    pipeline = client.pipeline(transaction=False)
+    for number in range(count):
+        pipeline.get(f"key:{number}")
+    assert pipeline.execute() == [b"%d" % number for number in range(count)]
+
+
+def page(text: str, **variables: str) -> str:
+    return block("growing", text, **variables)
+
+
+def operate(script: str) -> str:
+    """Runs commands in the operator's shell."""
+    return run("bash", "-ec", page("login=") + script, cwd=SETUP)
+
+
+def await_status(slots: list[int], replicas: int) -> list[str]:
+    """Waits for the status OK, with primaries that have so many slots. Returns their addresses."""
+    primaries: list[Any] = []
+
+    def obstacle() -> object:
+        command = page("login=") + page("status --cluster 10.").strip() + " --no-wait --json"
+        done = subprocess.run(["bash", "-c", command], cwd=SETUP, capture_output=True, check=False)
+        status = json.loads(done.stdout)
+        primaries[:] = [node for node in status["nodes"] if node["role"] == "primary"]
+        found = done.returncode, [node["slots"] for node in primaries], [node["state"] for node in status["nodes"]]
+        return found != (0, slots, ["online"] * (len(slots) + replicas)) and status
+
+    until(f"all is well with {slots} slots and {replicas} replicas", obstacle)
+    return [node["address"] for node in primaries]
+
+
+def restart_in_turn(hosts: list[Host], script: str) -> None:
+    primaries = await_status([16384], 2)
+    for host in sorted(hosts, key=lambda host: f"{host.address}:7000" in primaries):
+        host.run(script)
+        await_status([16384], 2)
+
+
+def at_the_balancer(database: int) -> Any:
+    url, ca = (SETUP / "secrets/app.url").read_text().strip(), str(SETUP / "ca.crt")
+    until("the balancer serves", lambda: failure_of("redis-cli", "-e", "-u", url, "--cacert", ca, "get", "a"))
+    return redis.Redis.from_url(url, ssl_ca_certs=ca, db=database)
+
+
+def cluster_client() -> Any:
+    os.chdir(SETUP)
+    names = {"password": (SETUP / "secrets/app.password").read_text().strip()}
+    exec(example("growing", "python", "RedisCluster").text, names)
+    return names["cluster"]
+
+
+def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
+    run("bash", "-ec", block("production", "ringslot init"), cwd=WORK)
+    for host in old:
+        host.run(block("production", "ringslot check"), SETUP / "hosts" / host.address)
+    await_status([16384], 2)
+    balancer.run(block("production", "restart haproxy"), SETUP / "balancer")
+    assert at_the_balancer(3).mset({"a": "1", "b": "2"})
+
+    writer = Writer(cluster_client(), Writer(at_the_balancer(0)).stop())
+    assert "CROSSSLOT" in operate("redis-cli -c -h 10.0.0.1 -p 7000 $login mget a b")
+    balancer.run(page("disable --now haproxy"))
+    restart_in_turn(old, page("echo 'cluster-databases"))
+    operate(page("openssl"))
+    assert operate(page("config set cluster-shards 2")).split() == ["OK"] * 6
+    for host in new:
+        assert "warning" not in host.run(page("ringslot check"), SETUP / "hosts" / host.address)
+    (added,) = set(await_status([8192, 8192], 4)) & {f"{host.address}:7000" for host in new}
+    writer.await_writes()
+    assert_has_keys(cluster_client(), writer.count)
+
+    assert operate(page("config set cluster-shards 1")).split() == ["OK"] * 12
+    operate(page("ringslot drain", primary=added))
+    await_status([16384], 5)
+    for removed, host in enumerate(new, 1):
+        host.run(page("disable --now ringslot"))
+        operate(page("cluster forget", stopped=f"{host.address}:7000"))
+        await_status([16384], 5 - removed)
+    restart_in_turn(old, page("s/^#//"))
+    balancer.run(page("enable --now haproxy"))
+    assert_has_keys(at_the_balancer(0), writer.stop())
+    assert at_the_balancer(3).mget("a", "b") == [b"1", b"2"]
+
+
+def switch(name: str, urls: str, command: str, writer: Writer) -> int:
+    """Runs a mirror until it follows, stops the writer and the mirror, and compares. Returns the number of keys."""
+    mirror, log = start(name, "bash", "-ec", f"{urls}\nexec {command}"), WORK / f"{name}.log"
+    until("the mirror follows", lambda: mirror.poll() is None and not re.search("(?m)^following", log.read_text()))
+    count = writer.stop()
+    mirror.send_signal(signal.SIGINT)
+    assert mirror.wait(DEADLINE_S) == 0
+    run("bash", "-ec", f"{urls}\n{page('--compare')}", cwd=WORK)
+    return count
+
+
+def from_a_single_node(hosts: list[Host], single: Host) -> None:
+    (WORK / "old.password").write_text("secret")
+    single.start("single", "ringslot --requirepass secret", single.root)
+    folder, steps = WORK / "sharded", run("bash", "-ec", page("ringslot init"), cwd=WORK)
+    for host in hosts:
+        host.reset()
+        host.run(commands(steps, "hosts/HOST"), folder / "hosts" / host.address)
+    until("all is well", lambda: failure_of(*hosts[0].shell(commands(steps, "ringslot status"), folder)))
+
+    old = redis.Redis(single.address, password="secret")
+    urls, command = page("old.password").strip().rsplit("\n", 1)
+    count = switch("mirror", urls, command, Writer(old))
+    url = (folder / "secrets/app.url").read_text().strip()
+    new = redis.RedisCluster.from_url(url, ssl_ca_certs=str(folder / "ca.crt"))
+    assert len(new.get_primaries()) == 3
+    assert_has_keys(new, count)
+    assert_has_keys(old, switch("mirror-back", urls, page("--replace"), Writer(new, count)))
+
+
+def test(program: Path) -> None:
+    *hosts, balancer, single = make_hosts(program, [1, 2, 3, 4, 5, 6, 10, 20])
+    from_one_address(hosts[:3], hosts[3:], balancer)
+    from_a_single_node(hosts[:3], single)
+
+
+if __name__ == "__main__":
+    main(test)

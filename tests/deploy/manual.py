@@ -1,0 +1,59 @@
+"""Reads the examples in the pages of docs/manual."""
+
+import re
+import textwrap
+from dataclasses import dataclass
+from functools import cache
+
+from sandbox import SOURCE
+
+PAGES = SOURCE / "docs/manual"
+EXAMPLE = re.compile(
+    r"^ *```(?P<language>\w*)\n(?P<fenced>(?s:.*?))^ *```"
+    r"|(?<=\n\n)(?P<indented>(?: {4,}[^ `\n].*\n)+)"
+    r"|`(?P<inline>[^`\n]+)`",
+    re.MULTILINE,
+)
+
+
+@dataclass(frozen=True)
+class Example:
+    """A block, or code within a sentence. `form` is the language of the fence, `indented` or `inline`."""
+
+    page: str
+    line: int
+    form: str
+    text: str
+
+    def __str__(self) -> str:
+        return f"{self.page}.md:{self.line}"
+
+
+def parse(page: str, text: str) -> list[Example]:
+    found = []
+    for match in EXAMPLE.finditer(text):
+        group = str(match.lastgroup)
+        line = text.count("\n", 0, match.start()) + 1
+        found.append(Example(page, line, match["language"] or group, textwrap.dedent(match[group])))
+    return found
+
+
+@cache
+def examples(page: str) -> list[Example]:
+    return parse(page, (PAGES / f"{page}.md").read_text())
+
+
+def example(page: str, form: str, text: str) -> Example:
+    """Returns the one example of a page that has this form and contains a text."""
+    found = [one for one in examples(page) if one.form == form and text in one.text]
+    assert len(found) == 1, f"{page}.md has {len(found)} examples of the form {form} with: {text}"
+    return found[0]
+
+
+def block(page: str, text: str, **variables: str) -> str:
+    """Returns the commands of the one block of a page that has a text, with other values for some of its variables."""
+    commands = example(page, "sh", text).text
+    for name, value in variables.items():
+        commands, count = re.subn(f"(?m)^{name}=.*", f"{name}={value}", commands)
+        assert count == 1, f"{name} in {commands}"
+    return commands
