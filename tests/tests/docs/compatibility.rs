@@ -1,12 +1,15 @@
-//! Checks that docs/manual/compatibility.md lists the commands that the server has.
+//! Checks that the manual lists the commands and directives that the server has.
 //!
-//!     COMMAND LIST: what the command table holds ----.
-//!     commands.json: what Redis publishes, by group --'--> table of the page
+//!     COMMAND, COMMAND DOCS ----------------------------> commands.md
+//!     the table of directives, config/ringslot.conf ----> directives.md
 //!
-//! `RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility` writes the table into the page. A second table has the commands
-//! of newer servers that are missing. It is written by hand, and compared with COMMAND LIST of these servers.
+//! `RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility` writes both pages below their introductions. compatibility.md has
+//! the commands of newer servers that are missing. That table is written by hand, and compared with COMMAND LIST of these servers.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod commands;
+mod directives;
+
+use std::collections::BTreeSet;
 use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,10 +19,10 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::server::Setup;
 use ringslot_tests::with_peers;
 
-const HEADING: &str = "| group | built | not built |\n|---|---|---|\n";
+const WRITE: &str = "RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility";
 const MISSING: &str = "| feature | of | missing commands |\n|---|---|---|\n";
 const PAGE: &str = "docs/manual/compatibility.md";
-/// The release of Redis whose commands are listed as missing if they are not built.
+/// The release of Redis of which the manual promises every command.
 const RELEASE: (u32, u32) = (7, 2);
 
 /// A command, or a subcommand such as `OBJECT FREQ`, as Redis publishes it.
@@ -53,25 +56,24 @@ fn published(file: &str) -> Vec<Published> {
     file.lines().filter_map(command).collect()
 }
 
-/// Returns the rows of the table. The row of a command with subcommands stands for all of them, except those that have
-/// a row of their own.
-fn rows(published: &[Published], built: &BTreeSet<String>) -> String {
-    let mut groups: BTreeMap<&str, (Vec<&str>, Vec<&str>)> = BTreeMap::new();
-    for Published { name, group, since } in published {
-        let container = name.split_once(' ').map(|(container, _)| container);
-        let row = groups.entry(group).or_default();
-        if built.contains(name) {
-            if container.is_none() {
-                row.0.push(name);
-            }
-        } else if *since <= RELEASE && container.is_none_or(|container| built.contains(container)) {
-            row.1.push(name);
-        }
+/// Fails unless the generated part of a page is this text. With `RINGSLOT_WRITE_TABLES`, writes the text there instead.
+fn check_generated(name: &str, text: &str) {
+    let mark = format!("<!-- The rest is generated: {WRITE} -->");
+    let page = read(name);
+    let (introduction, _) = page.split_once(&mark).unwrap_or_else(|| panic!("{name} lacks {mark}"));
+    let current = format!("{introduction}{mark}\n\n{text}\n");
+    if env::var_os("RINGSLOT_WRITE_TABLES").is_some() {
+        fs::write(path(name), current).expect("the page can be written");
+    } else {
+        assert!(page == current, "{name} is outdated. This writes the page anew:\n{WRITE}");
     }
-    let row = |(group, (built, missing)): (&str, (Vec<&str>, Vec<&str>))| {
-        format!("| {} | {} | {} |\n", group.replace('_', " "), built.join(", "), missing.join(", "))
-    };
-    groups.into_iter().map(row).collect()
+}
+
+/// Returns a link to a heading of the same page.
+fn link_to_heading(heading: &str) -> String {
+    let mut anchor = heading.to_lowercase().replace(' ', "-");
+    anchor.retain(|letter| letter.is_alphanumeric() || letter == '-');
+    format!("[{heading}](#{anchor})")
 }
 
 /// Returns the commands and subcommands of a server, such as `OBJECT FREQ`.
@@ -101,24 +103,9 @@ fn each_command_of_a_peer_is_built_or_listed_as_missing(peer: &Program) {
 }
 
 #[test]
-fn the_page_lists_the_commands_that_are_built() {
+fn all_commands_of_redis_are_built_and_each_other_one_has_a_page() {
     let mut built = commands_of(&Program::subject());
-    // No published server has them. The page describes them apart.
-    for own in [
-        "BIGKEYS",
-        "BIGKEYS GET",
-        "BIGKEYS HELP",
-        "BROWSE",
-        "BROWSE HELP",
-        "BROWSE KEYS",
-        "BROWSE VALUE",
-        "CLIENT MAINT_NOTIFICATIONS",
-        "CLUSTER SYNC",
-        "RELAY",
-        "STATSHISTORY",
-    ] {
-        assert!(built.remove(own), "{own}");
-    }
+    built.retain(|name| commands::page_of_own(name).is_none());
     // The page of its module has such a command.
     let pages = ["json", "sketches", "search", "vector-sets"]
         .map(|page| read(&format!("docs/manual/{page}.md")))
@@ -131,35 +118,7 @@ fn the_page_lists_the_commands_that_are_built() {
     let known: BTreeSet<String> = published.iter().map(|command| command.name.clone()).collect();
     assert!(built.is_subset(&known), "commands that no group has: {:?}", built.difference(&known));
     // Sentinel is another program.
-    published.retain(|command| command.group != "sentinel");
-    let rows = rows(&published, &built);
-
-    let page = read(PAGE);
-    let (before, rest) = page.split_once(HEADING).expect("the page has the table");
-    let (found, after) = rest.split_once("\n\n").expect("text follows the table");
-    if env::var_os("RINGSLOT_WRITE_TABLES").is_some() {
-        fs::write(path(PAGE), format!("{before}{HEADING}{rows}\n{after}")).expect("the page can be written");
-    } else if format!("{found}\n") != rows {
-        panic!(
-            "{PAGE} lists other commands than the server has. This writes the table anew:\n\
-             RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility"
-        );
-    }
-}
-
-#[test]
-fn a_container_stands_for_what_is_not_named_beside_it() {
-    let file = "{\n\
-        \"GET\": {\"group\": \"string\", \"since\": \"1.0.0\"},\n\
-        \"NEWER\": {\"group\": \"string\", \"since\": \"8.0.0\"},\n\
-        \"OBJECT\": {\"group\": \"generic\", \"since\": \"2.2.3\"},\n\
-        \"OBJECT FREQ\": {\"group\": \"generic\", \"since\": \"4.0.0\"},\n\
-        \"OBJECT HELP\": {\"group\": \"generic\", \"since\": \"6.2.0\"},\n\
-        \"ACL\": {\"group\": \"generic\", \"since\": \"6.0.0\"},\n\
-        \"ACL CAT\": {\"group\": \"generic\", \"since\": \"6.0.0\"}\n}";
-    let built = ["GET", "OBJECT", "OBJECT FREQ"].map(str::to_owned).into();
-    assert_eq!(
-        rows(&published(file), &built),
-        "| generic | OBJECT | OBJECT HELP, ACL |\n| string | GET |  |\n"
-    );
+    published.retain(|command| command.group != "sentinel" && command.since <= RELEASE);
+    let missing = published.iter().map(|command| &command.name).find(|name| !built.contains(*name));
+    assert_eq!(missing, None, "{PAGE} promises every command of Redis {RELEASE:?}");
 }

@@ -69,6 +69,8 @@ fn the_files_are_those_of_a_node_with_all_features() {
 mod peers {
     use super::*;
 
+    const DIRECTIVES: &str = include_str!("../../../docs/manual/directives.md");
+
     /// Directives of modules, and of later versions of Valkey, by the beginnings of their names.
     const OF_OTHERS: [&str; 6] = ["bf-", "bf.", "cf-", "search-", "hotkeys-", "tcp-keepalive-probes"];
 
@@ -88,7 +90,7 @@ mod peers {
     fn the_own_directives_are_those_that_no_peer_has() {
         let (mut unknown, _) = directives();
         unknown.retain(|name| !OF_OTHERS.iter().any(|start| name.starts_with(start)));
-        assert_eq!(names(between(COMPATIBILITY, "with these:\n\n", "\n\n")), unknown);
+        assert_eq!(names(between(DIRECTIVES, "with these:\n\n", "\n\n")), unknown);
     }
 
     #[test]
