@@ -173,7 +173,7 @@ pub enum Trait {
     Watches,
     /// The command runs at once in a transaction, too.
     NeverQueued,
-    /// The command waits for replicas.
+    /// The command waits for replicas, or for the disk.
     WaitsForReplicas,
     /// The command selects the database for the commands after it.
     Selects,

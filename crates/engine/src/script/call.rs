@@ -90,11 +90,6 @@ impl Engine {
                 Err(why) => return Err(Stop::NeedsAllKeys(why)),
             }
         }
-        if row.has(Trait::WaitsForReplicas) {
-            // What the script writes leaves this node when it has ended, so no replica has it.
-            running.reply.integer(0);
-            return Ok(());
-        }
         running.rights.has_written |= row.is_write();
         // The script itself has taken the time since the last command.
         self.stopwatch.begin();
@@ -120,7 +115,9 @@ impl Engine {
                 self.now = began;
                 debug_assert!(outcome.is_answered(), "nothing waits in a script");
             }
-            () if row.has(Trait::ReadsFacts) => self.read_facts(session, reply, args, &found),
+            () if row.has(Trait::ReadsFacts) || row.has(Trait::WaitsForReplicas) => {
+                self.read_facts(session, reply, args, &found)
+            }
             () if !needs_counters() => self.visit_alone(session, reply, args, &found),
             () if self.check_tour(session, reply, args, &found) => return Err(Stop::Gathers),
             () => {}
