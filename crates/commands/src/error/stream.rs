@@ -117,11 +117,6 @@ impl CommandError {
         })
     }
 
-    /// A script reads with BLOCK.
-    pub fn no_block_in_script(name: &[u8]) -> CommandError {
-        naming("ERR ", name, " command is not allowed with BLOCK option from scripts", b"", "")
-    }
-
     /// XREAD has an option that only XREADGROUP has.
     pub fn only_xreadgroup(option: &str) -> CommandError {
         CommandError::Text(Cow::Owned(format!(

@@ -411,10 +411,6 @@ fn texts_of_streams_are_those_of_redis() {
             "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified.",
         ),
         (
-            CommandError::no_block_in_script(b"XREAD"),
-            "ERR XREAD command is not allowed with BLOCK option from scripts",
-        ),
-        (
             CommandError::only_xreadgroup("NOACK"),
             "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.",
         ),

@@ -46,14 +46,6 @@ struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    /// A script cannot wait.
-    fn may_block(&self, cx: &Exec, name: &[u8]) -> Result<(), CommandError> {
-        match self.block.is_some() && cx.session.in_script {
-            true => Err(CommandError::no_block_in_script(name)),
-            false => Ok(()),
-        }
-    }
-
     fn read(args: Args<'a>, of_group: bool, now_ms: u64) -> Result<Request<'a>, CommandError> {
         let mut request = Request {
             count: 0,
@@ -185,7 +177,6 @@ pub(super) fn keys(args: Args, each: &mut dyn FnMut(usize)) {
 /// XREAD
 pub(super) fn xread(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let request = Request::read(args, false, cx.now.unix_ms())?;
-    request.may_block(cx, args.get(0))?;
     let mut above = Vec::with_capacity(request.streams);
     // When the command runs again, `$` must still mean the id that is the last one now.
     let mut replaced = Vec::new();
@@ -250,7 +241,6 @@ impl From {
 /// XREADGROUP
 pub(super) fn xreadgroup(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let request = Request::read(args, true, cx.now.unix_ms())?;
-    request.may_block(cx, args.get(0))?;
     let (group, consumer) = request.group.expect("it is refused without");
     let mut from = Vec::with_capacity(request.streams);
     for at in request.first..request.first + request.streams {
