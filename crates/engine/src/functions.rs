@@ -278,7 +278,7 @@ fn run_code(
                 pauses += 1;
                 Answer::Go
             }
-            Wish::Log { .. } | Wish::Replicate(_) => Answer::Go,
+            Wish::Log { .. } | Wish::Replicate(_) | Wish::Clock => Answer::Go,
         };
     }
     let name = if was_accepted { scripting.end_library_by_force() } else { scripting.end_library() };

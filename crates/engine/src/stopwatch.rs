@@ -32,6 +32,8 @@ const HELD_UP_NS: u64 = 20_000;
 #[derive(Debug)]
 pub struct Stopwatch {
     clock: Clock,
+    /// The reading at which the stopwatch was made.
+    made: Begun,
     /// The last reading of the clock, which is above all others while the stopwatch stands.
     last: u64,
     /// The row of the command that has ended since then without a reading, and how many of its calls have.
@@ -45,7 +47,12 @@ pub struct Begun(u64);
 impl Stopwatch {
     /// Makes a stopwatch that reads this clock.
     pub fn new(clock: Clock) -> Stopwatch {
-        Stopwatch { clock, last: u64::MAX, unread: (0, 0) }
+        Stopwatch { made: Begun(clock.raw()), clock, last: u64::MAX, unread: (0, 0) }
+    }
+
+    /// Returns the time since the stopwatch was made.
+    pub fn age(&self) -> std::time::Duration {
+        std::time::Duration::from_nanos(self.since(self.made))
     }
 
     /// Stops measuring until [`Stopwatch::begin`].

@@ -1,9 +1,9 @@
-//! The table `redis`, which scripts also find as `server`.
+//! The table `redis`, which scripts also find as `server`, and the table `os`.
 //!
 //! Functions here are safe Rust. One that fails returns the message, and [`fallible`] raises it as a table. Commands are
 //! in `native/command.rs`, and the log is in `native/log.rs`.
 
-use crate::desk::{Asked, Desk};
+use crate::desk::{Asked, Desk, Given};
 use crate::failure;
 use crate::functions;
 use crate::native::{command, fallible, log, Mode};
@@ -58,6 +58,11 @@ pub fn for_libraries(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result
     Ok(api)
 }
 
+/// Returns the table `os`, which has only `clock`.
+pub fn os(lua: &Lua, desk: &Rc<Desk>) -> mlua::Result<Table> {
+    lua.create_table_from([("clock", function(lua, desk, clock)?)])
+}
+
 fn add_log_and_version(lua: &Lua, desk: &Rc<Desk>, server: Server, api: &Table) -> mlua::Result<()> {
     api.raw_set("log", log(lua, desk)?)?;
     api.raw_set("LOG_DEBUG", 0)?;
@@ -93,6 +98,14 @@ pub fn function(
         Ok(Variadic::from(results))
     })?;
     fallible(lua, inner)
+}
+
+fn clock(_: &Lua, desk: &Desk, _: Arguments) -> Outcome {
+    Ok(match desk.ask(Asked::Clock) {
+        Given::Clock(seconds) => Ok(Some(Value::Number(seconds))),
+        Given::Kill => Err(failure::killed(desk)),
+        _ => Err("The clock cannot be read here"),
+    })
 }
 
 fn set_protocol(lua: &Lua, desk: &Desk, arguments: Arguments) -> Outcome {

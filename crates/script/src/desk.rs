@@ -29,6 +29,8 @@ pub enum Asked {
     Log(LogLevel),
     /// To replicate differently.
     Replicate(Replicate),
+    /// To read the clock.
+    Clock,
     /// To look at the time and at other clients.
     Pause,
 }
@@ -46,6 +48,8 @@ pub enum Given {
     Refused(NonNull<[u8]>),
     /// Whether the client may run a command; nothing if there is no such command.
     Permission(Option<bool>),
+    /// The seconds on the clock.
+    Clock(f64),
     /// The script has to end.
     Kill,
 }

@@ -210,6 +210,7 @@ impl Interpreter {
             },
             Answer::Refused(text) => Given::Refused(NonNull::from(text)),
             Answer::Permission(permission) => Given::Permission(permission),
+            Answer::Clock(seconds) => Given::Clock(seconds),
             Answer::Kill => {
                 self.desk.killed.set(true);
                 Given::Kill
@@ -226,6 +227,7 @@ impl Interpreter {
             Asked::Permission => Wish::Permission(request.args()),
             Asked::Log(level) => Wish::Log { level, text: request.bytes.bytes() },
             Asked::Replicate(replicate) => Wish::Replicate(replicate),
+            Asked::Clock => Wish::Clock,
             Asked::Pause => Wish::Pause,
         }
     }

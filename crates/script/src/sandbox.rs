@@ -19,6 +19,8 @@
 //! 2. The metatable of strings is read-only.
 //! 3. `setfenv(0, ..)` changes the globals only until the script ends, and so does `setfenv(1, ..)` of a script.
 //! 4. What a script sets with `collectgarbage` holds only until it ends.
+//!
+//! `os.clock` is from newer servers. Lua's own library `os` is not loaded.
 
 use crate::api;
 use crate::desk::Desk;
@@ -73,6 +75,7 @@ pub fn build(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Environ
         for name in UNCHANGED.into_iter().chain(guarded).chain(loaders).chain(LIBRARIES) {
             globals.raw_set(name, sandbox.read_only_value(standard.raw_get(name)?)?)?;
         }
+        globals.raw_set("os", sandbox.read_only(&api::os(lua, desk)?)?)?;
     }
     let api = api::common(lua, desk, server)?;
     functions.raw_set("redis", sandbox.read_only(&api)?)?;

@@ -23,6 +23,8 @@ pub enum Wish<'a> {
     },
     /// The script chooses where the commands that follow are replicated to. Answer [`Answer::Go`].
     Replicate(Replicate),
+    /// The script reads the clock (`os.clock`). Answer [`Answer::Clock`].
+    Clock,
     /// The script has run for a while. Look at the time and serve others; then answer [`Answer::Go`].
     Pause,
     /// The script has ended. Call [`Scripting::write_result`](crate::Scripting::write_result).
@@ -40,6 +42,8 @@ pub enum Answer<'a> {
     Refused(&'a [u8]),
     /// Whether the client may run the command; `None` if there is no such command.
     Permission(Option<bool>),
+    /// The seconds on a clock that never goes back.
+    Clock(f64),
     /// The script has to end. This can be the answer to any wish. A script that catches the error fails again at its next
     /// instruction, so it may have more wishes, which are all [`Wish::Ended`] in the end.
     Kill,

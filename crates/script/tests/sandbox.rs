@@ -16,7 +16,7 @@ fn run(scripting: &mut Scripting, body: &str) -> String {
 /// A script that uses everything that others may have changed.
 const PROBE: &str = "
     local names = {}
-    for _, library in pairs({_G, redis, string, math, table, coroutine, cjson, cmsgpack, bit, struct}) do
+    for _, library in pairs({_G, redis, string, math, table, coroutine, cjson, cmsgpack, bit, struct, os}) do
         for name, value in pairs(library) do names[#names + 1] = tostring(name) .. type(value) end
     end
     table.sort(names)
@@ -60,6 +60,8 @@ fn no_script_changes_what_the_next_one_finds() {
         ),
         ("local _, t = pairs(_G) t.x = 1", read_only),
         ("local _, t = pairs(redis) t.call = 1", read_only),
+        ("os.clock = nil", read_only),
+        ("return next(os) == 'clock' and next(os, 'clock') == nil", ":1"),
         ("table.insert(cjson, 1)", read_only),
         ("table.foreach(_G, function(k, v) if type(v) == 'table' then v.x = 1 end end)", read_only),
         ("setfenv(redis.call, {})", "cannot change environment of given object"),

@@ -23,6 +23,7 @@ pub(super) enum Next {
     Reply,
     Refused(Vec<u8>),
     Permission(Option<bool>),
+    Clock,
     /// The script waits for a tour or the cluster's thread to answer this command. The flag says whether the core has asked.
     Gathering(OwnedBatch, bool),
     /// The reply of this command, from what its tour has gathered.
@@ -109,6 +110,7 @@ impl Engine {
                     Answer::Reply(&running.reply)
                 }
                 Next::Go => Answer::Go,
+                Next::Clock => Answer::Clock(self.stopwatch.age().as_secs_f64()),
                 Next::Reply => Answer::Reply(&running.reply),
                 Next::Refused(text) => Answer::Refused(text),
                 Next::Permission(permission) => Answer::Permission(*permission),
@@ -120,6 +122,10 @@ impl Engine {
                     running.work += PAUSE_WORK;
                     self.stopwatch.begin();
                     Next::Go
+                }
+                Wish::Clock => {
+                    running.work += 1;
+                    Next::Clock
                 }
                 Wish::Log { level, text } => {
                     self.scripts.lines.push((level, text.to_vec()));
