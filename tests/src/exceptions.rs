@@ -387,6 +387,9 @@ pub fn avoid(args: &Args, cluster: bool, same_version: bool) -> Option<&'static 
     if is(args, "PFADD") && args.len() > 2 && !sketch {
         return Some("Redis keeps what it added to a HyperLogLog before it noticed that it is corrupted");
     }
+    if is(args, "BITCOUNT") && args.len() == 3 {
+        return Some("Redis refuses BITCOUNT without an end; Valkey and we take it");
+    }
     if same_version {
         let beyond = |index: &Vec<u8>| {
             String::from_utf8_lossy(index).parse::<i64>().is_ok_and(|index| i32::try_from(index).is_err())

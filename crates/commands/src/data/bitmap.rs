@@ -99,7 +99,7 @@ fn setbit(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// BITCOUNT key [start end [BYTE | BIT]]
+/// BITCOUNT key [start [end [BYTE | BIT]]]
 fn bitcount(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
     let bytes = match cx.keys.find(&key) {
@@ -108,8 +108,8 @@ fn bitcount(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     };
     let count = match args.len() {
         2 => bits::count(bytes),
-        4 | 5 => {
-            let (start, end) = (integer(args.get(2))?, integer(args.get(3))?);
+        3..=5 => {
+            let (start, end) = (integer(args.get(2))?, args.try_get(3).map_or(Ok(-1), integer)?);
             let unit = Unit::of(args.try_get(4))?;
             // The range is empty if both ends are negative and in the wrong order, even where cutting both
             // off at the start would make them equal.
