@@ -170,10 +170,18 @@ fn replaced_expired(hash: &Hash, stored: Option<usize>, new: usize) -> u64 {
     stored.map_or(0, |stored| (stored + new).saturating_sub(hash.as_ref().len()) as u64)
 }
 
+/// Counts expired fields that a write has replaced, and notifies of them.
+#[inline]
+fn note_expired(cx: &mut Exec, key: keyspace::Key, count: u64) {
+    if count > 0 {
+        cx.facts.totals.expired_fields += count;
+        cx.happened(key, Event::HEXPIRED);
+    }
+}
+
 /// Notes and logs the removal of an expired field, and then logs the command as it was sent.
 fn log_expired_field(cx: &mut Exec, args: Args, field: &[u8]) {
-    cx.facts.totals.expired_fields += 1;
-    cx.happened(cx.key(args, 1), Event::HEXPIRED);
+    note_expired(cx, cx.key(args, 1), 1);
     cx.log(&[b"HDEL", args.get(1), field]);
     let command: Vec<&[u8]> = args.iter().collect();
     cx.log(&command);
@@ -220,8 +228,9 @@ fn set_all(cx: &mut Exec, args: Args, name: &'static str) -> Result<i64, Command
             new += i64::from(hash.set(args.get(i), args.get(i + 1), SetExpiry::End, now, limits));
         }
     }
-    cx.facts.totals.expired_fields += replaced_expired(&hash, stored, new as usize);
+    let replaced = replaced_expired(&hash, stored, new as usize);
     drop(hash);
+    note_expired(cx, key, replaced);
     cx.changed(key, Event::HSET, (args.len() as u64 - 2) / 2);
     Ok(new)
 }
@@ -285,8 +294,11 @@ fn hincrbyfloat(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         IncrementError::NotFinite => CommandError::NotFinite,
     })?;
     let expiry = hash.as_ref().expiry(field, now).flatten();
-    hash.set(field, &sum, SetExpiry::Keep, now, limits);
+    let stored = len_if_overdue(&hash, now);
+    let is_new = hash.set(field, &sum, SetExpiry::Keep, now, limits);
+    let replaced = replaced_expired(&hash, stored, is_new.into());
     drop(hash);
+    note_expired(cx, key, replaced);
     cx.changed(key, Event::HINCRBYFLOAT, 1);
     // The result is logged, because replicas may compute floats differently. HSET removes the field's expiry, so
     // the expiry is logged again.

@@ -15,8 +15,8 @@
 use super::expire::{find_fields, log_persisted, only_fields, read_fields, time};
 use super::usual_order::{with_fields_last, OF_GET, OF_SET};
 use super::{
-    field_time, len_if_overdue, log_expiry, log_fields, remove_expired, replaced_expired, write_or_null,
-    Outcome,
+    field_time, len_if_overdue, log_expiry, log_fields, note_expired, remove_expired, replaced_expired,
+    write_or_null, Outcome,
 };
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
@@ -157,12 +157,12 @@ pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         }
         new += usize::from(hash.set(pairs.get(i), pairs.get(i + 1), expiry, now, limits));
     }
-    cx.facts.totals.expired_fields += replaced_expired(&hash, stored, new);
+    let replaced = replaced_expired(&hash, stored, new);
     let has_kept = expiry == SetExpiry::Keep
         && fields().any(|field| hash.as_ref().expiry(field, now).flatten().is_some());
     drop(hash);
+    note_expired(cx, key, replaced);
     if !expired.is_empty() {
-        cx.happened(key, Event::HEXPIRED);
         log_fields(cx, &[b"HDEL", key.bytes], &expired);
     }
     cx.changed(key, Event::HSET, pairs.len() as u64 / 2);
