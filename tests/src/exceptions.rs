@@ -390,6 +390,9 @@ pub fn avoid(args: &Args, cluster: bool, same_version: bool) -> Option<&'static 
     if is(args, "BITCOUNT") && args.len() == 3 {
         return Some("Redis refuses BITCOUNT without an end; Valkey and we take it");
     }
+    if cluster && (is(args, "SORT") || is(args, "SORT_RO")) && has(b"GET") {
+        return Some("in cluster mode 7.2 refuses every GET of SORT");
+    }
     if same_version {
         let beyond = |index: &Vec<u8>| {
             String::from_utf8_lossy(index).parse::<i64>().is_ok_and(|index| i32::try_from(index).is_err())

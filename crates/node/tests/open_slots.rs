@@ -401,3 +401,15 @@ fn a_key_that_has_left_is_redirected_before_writes_are_refused() {
     check(&mut node, &[("SET {a}1 v", ASK), ("MULTI", "+OK"), ("SET {a}1 v", ASK), ("DISCARD", "+OK")]);
     check(&mut node, &[("SET b v", "-NOREPLICAS Not enough good replicas to write.")]);
 }
+
+#[test]
+fn sort_with_patterns_tries_again_while_their_keys_may_have_left() {
+    let mut node = Node::started_with(2, Some(map(|_| ())), &["--cluster-enabled", "yes"]);
+    const SORT: &str = "SORT {a}l GET {a}* STORE {a}l";
+    node.say(0, &[b"RPUSH", b"{a}l", b"1"]);
+    check(&mut node, &[("SET {a}1 1", "+OK"), (SORT, ":1")]);
+    let open = map(|map| assert!(map.migrating.insert(slot_of_a(), 1).is_none()));
+    node.tell(|| FromControl::Routing(Arc::clone(&open)));
+    check(&mut node, &[(SORT, "-TRYAGAIN Multiple keys request during rehashing of slot")]);
+    check(&mut node, &[("SORT {a}l GET # STORE {a}l", ":1")]);
+}

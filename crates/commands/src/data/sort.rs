@@ -15,10 +15,10 @@
 //! 3. STORE may stand anywhere among the options, and the last one counts, so `keys` finds it as the handler does. The
 //!    keys that patterns name are known only after the elements are read. `reach` reads the elements first, on the core
 //!    of the sorted key, so that a node with several cores can bring the slots of those keys to the command.
-//! 4. In a cluster BY with a star and every GET are refused, as in Redis 7.2. Newer servers allow patterns that stay in the slot,
-//!    so their replicas and the targets of their migrations take these.
+//! 4. In a cluster, patterns have to stay in the slot of the sorted key, as in Valkey and Redis 8. While that slot moves key by key,
+//!    their keys may be on the other node, so the client has to try again.
 //! 5. A stored result that depends on the keys of patterns is logged as its elements. A snapshot does not keep these keys for
-//!    the command, and they may be gone before it reaches them.
+//!    the command, and they may be gone before it reaches them. So is any result of GET, which a replica of Redis 7.2 refuses in a cluster.
 
 pub(crate) mod partial;
 mod pattern;
@@ -148,20 +148,28 @@ fn reads_all_keys(cx: &Exec, args: Args) -> bool {
     user.may_do_everything() || user.reads_all_keys_in(&Call::new(row, args, cx.session, cx.config))
 }
 
+fn is_cluster_client(cx: &Exec) -> bool {
+    cx.session.sees_cluster(cx.config) && cx.session.stream.is_none()
+}
+
+/// Whether a slot moves key by key, so that another node has some of its keys.
+fn is_moving(cx: &Exec, slot: Slot) -> bool {
+    let Some(routing) = &cx.facts.routing else { return false };
+    routing.migrating_to(slot).or(routing.importing_from(slot)).is_some()
+}
+
 /// The keys that patterns may name (rule 4).
 #[derive(Clone, Copy)]
 enum Scope {
     All,
     Slot(Slot),
-    Nothing,
 }
 
 impl Scope {
     fn of(cx: &Exec, args: Args) -> Scope {
-        match () {
-            () if cx.session.is_import() => Scope::Slot(slot::slot_of(args.get(1))),
-            () if cx.session.sees_cluster(cx.config) && cx.session.stream.is_none() => Scope::Nothing,
-            () => Scope::All,
+        match cx.session.is_import() || is_cluster_client(cx) {
+            true => Scope::Slot(slot::slot_of(args.get(1))),
+            false => Scope::All,
         }
     }
 
@@ -169,7 +177,6 @@ impl Scope {
         match self {
             Scope::All => true,
             Scope::Slot(slot) => Pattern::new(pattern).stays_in(slot),
-            Scope::Nothing => false,
         }
     }
 }
@@ -281,6 +288,9 @@ struct Element {
 
 fn run(cx: &mut Exec, args: Args, may_store: bool, reply: &mut Reply) -> Outcome {
     let mut options = Options::read(args, may_store, Scope::of(cx, args), reads_all_keys(cx, args))?;
+    if options.names_keys() && is_cluster_client(cx) && is_moving(cx, slot::slot_of(args.get(1))) {
+        return Err(CommandError::TryAgain);
+    }
     let (key, in_script) = (cx.key(args, 1), cx.session.in_script);
     let (mut elements, wanted) = match cx.keys.find(&key) {
         Some(entry) => load(entry.value(), &mut options, in_script)?,
@@ -328,7 +338,8 @@ fn run(cx: &mut Exec, args: Args, may_store: bool, reply: &mut Reply) -> Outcome
         false => List::of(values.iter().map(|value| value.as_slice()), limits),
     };
     let destination = cx.key(args, store);
-    if cx.effects.wanted && options.names_keys() && len > 0 {
+    let logs_result = cx.effects.wanted && (options.names_keys() || !get.is_empty());
+    if logs_result && (len > 0 || cx.keys.peek(&destination).is_some()) {
         let stored: Vec<&[u8]> = match get.is_empty() {
             true => elements.iter().map(|element| element.text.as_slice()).collect(),
             false => values.iter().map(Vec::as_slice).collect(),

@@ -8,14 +8,14 @@ impl CommandError {
         fixed("ERR One or more scores can't be converted into double")
     }
 
-    /// SORT has a BY pattern with a `*` in a cluster.
+    /// SORT has a BY pattern that may leave the slot in a cluster.
     pub fn sort_by_in_cluster() -> CommandError {
-        fixed("ERR BY option of SORT denied in Cluster mode.")
+        fixed("ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.")
     }
 
-    /// SORT has a GET pattern in a cluster.
+    /// SORT has a GET pattern that may leave the slot in a cluster.
     pub fn sort_get_in_cluster() -> CommandError {
-        fixed("ERR GET option of SORT denied in Cluster mode.")
+        fixed("ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.")
     }
 }
 
@@ -27,8 +27,8 @@ mod tests {
     fn texts_are_those_of_redis() {
         for (error, line) in [
             (CommandError::not_sortable(), "ERR One or more scores can't be converted into double"),
-            (CommandError::sort_by_in_cluster(), "ERR BY option of SORT denied in Cluster mode."),
-            (CommandError::sort_get_in_cluster(), "ERR GET option of SORT denied in Cluster mode."),
+            (CommandError::sort_by_in_cluster(), "ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."),
+            (CommandError::sort_get_in_cluster(), "ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."),
         ] {
             assert_eq!(error.to_string(), line);
         }

@@ -83,7 +83,10 @@ fn a_result_that_depends_on_other_keys_is_logged_as_its_elements() {
     for (line, log) in [
         ("SORT l BY w* STORE d", "UNLINK d ; RPUSH d 2 1"),
         ("SORT l GET w* GET # STORE d", "UNLINK d ; RPUSH d 9 1 5 2"),
-        ("SORT l BY nosort GET # STORE d", "SORT l BY nosort GET # STORE d"),
+        ("SORT l BY nosort GET # STORE d", "UNLINK d ; RPUSH d 1 2"),
+        ("SORT l BY nosort STORE d", "SORT l BY nosort STORE d"),
+        ("SORT none BY w* STORE d", "UNLINK d"),
+        ("SORT none BY w* STORE d", ""),
     ] {
         node.check_log(line, log);
     }
@@ -132,11 +135,12 @@ fn the_slots_of_all_patterns_are_found_before_anything_is_sorted() {
 }
 
 #[test]
-fn patterns_are_refused_in_a_cluster() {
+fn patterns_stay_in_their_slot_in_a_cluster() {
     let mut node = TestNode::in_cluster();
     node.run("RPUSH l 1");
-    node.check("SORT l BY w*", "-ERR BY option of SORT denied in Cluster mode.");
-    node.check("SORT l GET #", "-ERR GET option of SORT denied in Cluster mode.");
+    node.run("SET {l}w1 one");
+    assert!(node.run("SORT l BY w*").starts_with("-ERR BY option of SORT denied"));
+    node.check("SORT l GET # GET {l}w*", "*2 $1 1 $3 one");
     node.check("SORT l BY nosort", "*1 $1 1");
     assert!(node.reach("SORT l BY w*").is_empty());
 }
@@ -151,6 +155,8 @@ fn a_primary_may_use_patterns_in_a_cluster_and_an_import_those_of_its_slot() {
     node.follow_a_source();
     node.check("SORT {t}l BY {t}w* GET # GET fixed", "*4 $1 2 $-1 $1 1 $-1");
     for pattern in ["w*", "{u}w*", "*{t}", "{t*}", "t*"] {
-        node.check(&format!("SORT {{t}}l GET {pattern}"), "-ERR GET option of SORT denied in Cluster mode.");
+        assert!(node
+            .run(&format!("SORT {{t}}l GET {pattern}"))
+            .starts_with("-ERR GET option of SORT denied"));
     }
 }
