@@ -18,6 +18,7 @@ mod overdraft;
 mod script;
 
 pub use gates::{BusLoad, Gates, IndexGate, Loading, Pause, PlainGate, SyncGate};
+pub(crate) use script::command_flags;
 pub use script::ScriptRights;
 
 use crate::Engine;
@@ -139,7 +140,7 @@ impl Engine {
 
     #[inline(never)]
     fn meet_gates(&self, session: &Session, request: Request<'_>) -> Result<(), Shut> {
-        let flags = request.flags(session);
+        let flags = self.with_queued_scripts(request.flags(session), session, &request);
         for &gate in request.gates(session) {
             // ASK comes before OOM and pauses, and only the core with the keys can tell. It asks all gates again.
             if gate == Gate::MovingKeys

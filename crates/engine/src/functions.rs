@@ -10,7 +10,9 @@
 //! library of that later moment has a function that the stream loads, it gives way: the stream brings it again.
 
 use super::Engine;
+use crate::admission::command_flags;
 use commands::functions::{Library, Named, MOST_SHARED_BYTES};
+use commands::table::Flags;
 use commands::{CommandError, Session};
 use rdb::dump::{open, open_with_optional_checksum, seal, COMMON_VERSION};
 use rdb::file::read_functions;
@@ -23,9 +25,9 @@ const PAUSES: u32 = 5_000;
 /// The same for code that was accepted before. Its pauses depend a little on what else is in Lua's memory.
 const PAUSES_OF_ACCEPTED: u32 = 10 * PAUSES;
 
-/// Returns the name of each function, and whether it declares that it does not write.
-fn only_read(functions: &[FunctionFacts]) -> Arc<[(String, bool)]> {
-    functions.iter().map(|facts| (facts.name.clone(), facts.flags.no_writes)).collect()
+/// Returns the name of each function, and what it declares.
+fn declared(functions: &[FunctionFacts]) -> Arc<[(String, Flags)]> {
+    functions.iter().map(|facts| (facts.name.clone(), command_flags(facts.flags))).collect()
 }
 
 impl Engine {
@@ -151,7 +153,7 @@ impl Engine {
                 name: library.name.as_str().into(),
                 code: (&*library.code).into(),
                 functions: library.functions.len(),
-                only_read: only_read(&library.functions),
+                declared: declared(&library.functions),
             });
             if self.facts.node.functions.replace(
                 version,

@@ -80,7 +80,7 @@ fn await_failed_rewrite(client: &mut Client) {
 fn assert_scripts_cannot_write(client: &mut Client, refusal: &str) {
     let mut run = |script: &str| client.call(&["EVAL", script, "1", "script"]).text();
     assert!(run("return redis.call('INCR', KEYS[1])").starts_with(refusal));
-    assert!(run("#!lua\nreturn redis.call('INCR', KEYS[1])").contains("Writable scripts are blocked."));
+    assert!(run("#!lua\nreturn redis.call('INCR', KEYS[1])").starts_with(refusal));
     assert_eq!(run("#!lua flags=no-writes\nreturn redis.call('EXISTS', KEYS[1])"), "0");
     assert_eq!(run("return redis.call('EXISTS', KEYS[1])"), "0");
 }

@@ -84,20 +84,4 @@ impl CommandError {
             .into(),
         )
     }
-
-    /// The same for a script that has flags, and not the one that it does not write.
-    pub fn disk_fault_for_script(fault: DiskFault) -> CommandError {
-        let (kept, error) = match fault {
-            DiskFault::Snapshot => ("save RDB snapshots", String::new()),
-            DiskFault::Journal(number) => (
-                "persist data to AOF",
-                format!(" AOF error: {}", reason(&io::Error::from_raw_os_error(number))),
-            ),
-        };
-        let text = format!(
-            "MISCONF Redis is configured to {kept}, but it's currently unable to persist to disk. Writable scripts are \
-             blocked. Use 'no-writes' flag for read only scripts.{error}"
-        );
-        CommandError::Text(text.into())
-    }
 }

@@ -6,6 +6,7 @@
 //! With `config-cluster`, the [`Changes`] of clients are kept until the control plane takes them for the ledger. Their replies wait
 //! until the ledger is stored: otherwise it would undo them after a crash.
 
+use crate::table::Flags;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,8 +20,8 @@ pub struct Library {
     pub code: Arc<[u8]>,
     /// How many functions it has.
     pub functions: usize,
-    /// The name of each function, and whether it declares that it does not write.
-    pub only_read: Arc<[(String, bool)]>,
+    /// The name of each function, and what it declares, as the flags of a command.
+    pub declared: Arc<[(String, Flags)]>,
 }
 
 /// The libraries of a node, sorted by name.
@@ -74,13 +75,11 @@ impl Functions {
         self.libraries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the function with this name declares that it does not write. Nothing if there is no such function.
-    pub fn only_reads(&self, name: &[u8]) -> Option<bool> {
+    /// Returns what the function with this name declares, if there is such a function.
+    pub fn declared_by(&self, name: &[u8]) -> Option<Flags> {
         let (libraries, _) = self.all();
-        let mut functions = libraries.iter().flat_map(|library| library.only_read.iter());
-        functions
-            .find(|(other, _)| other.as_bytes().eq_ignore_ascii_case(name))
-            .map(|(_, only_reads)| *only_reads)
+        let mut functions = libraries.iter().flat_map(|library| library.declared.iter());
+        functions.find(|(other, _)| other.as_bytes().eq_ignore_ascii_case(name)).map(|(_, flags)| *flags)
     }
 
     /// Changes with every change of the libraries.
@@ -121,7 +120,7 @@ mod tests {
             name: name.into(),
             code: Arc::from(&b"code"[..]),
             functions: 1,
-            only_read: Arc::new([]),
+            declared: Arc::new([]),
         };
         let functions = Functions::default();
         let version = functions.version();

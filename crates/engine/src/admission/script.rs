@@ -1,6 +1,6 @@
 //! What admission asks of scripts alone, and the words in which Redis refuses their commands.
 
-use super::gates::{Gate, SyncGate};
+use super::gates::{Gate, Gates, SyncGate};
 use super::{Caller, Request};
 use crate::script::is_callable;
 use crate::Engine;
@@ -45,6 +45,16 @@ impl ScriptRights {
             db: session.db,
             has_written: false,
         }
+    }
+}
+
+/// Returns the flags of a command that does what a script or function declares.
+pub(crate) fn command_flags(declared: script::Flags) -> Flags {
+    let flags = if declared.allow_stale { Flags::STALE } else { Flags::default() };
+    match (declared.no_writes, declared.allow_oom) {
+        (true, _) => flags,
+        (false, true) => flags.or(Flags::WRITE),
+        (false, false) => flags.or(Flags::WRITE).or(Flags::DENYOOM),
     }
 }
 
@@ -145,12 +155,38 @@ impl Engine {
 
     /// Whether the script or function of a command has the flag `no-writes`. Nothing if it is unknown or has no header.
     fn declares_no_writes(&self, row: &Command, args: Args<'_>) -> Option<bool> {
+        self.declared_by(row, args).map(|flags| !flags.has(Flags::WRITE))
+    }
+
+    /// Adds what the scripts of a transaction declare to its flags, so that the transaction is refused as a whole.
+    pub(super) fn with_queued_scripts(
+        &self,
+        mut flags: Flags,
+        session: &Session,
+        request: &Request<'_>,
+    ) -> Flags {
+        let Gates { out_of_memory, disk, no_replicas, read_only, stale, .. } = self.gates;
+        let refuses_some = out_of_memory || disk.is_some() || no_replicas || read_only || stale;
+        if refuses_some && matches!(request.caller, Caller::Queue | Caller::Exec) {
+            request.for_each_command(session, |_, row, args| match self.declared_by(row, args) {
+                Some(declared) if declared.has(Flags::STALE) => {
+                    flags = flags.or(declared.without(Flags::STALE))
+                }
+                Some(declared) => flags = flags.or(declared).without(Flags::STALE),
+                None => {}
+            });
+        }
+        flags
+    }
+
+    /// Returns the [`command_flags`] of a command's script or function, unless it is unknown or has no header.
+    fn declared_by(&self, row: &Command, args: Args<'_>) -> Option<Flags> {
         let (Run::Script(call), Some(name)) = (row.run, args.try_get(1)) else { return None };
-        let of_text = |body: &[u8]| script::Flags::of_script(body).map(|flags| flags.no_writes);
+        let of_text = |body: &[u8]| script::Flags::of_script(body).map(command_flags);
         match call {
             ScriptCall::Text => of_text(name),
             ScriptCall::Sha => of_text(&self.facts.node.scripts.get(&script_name(name)?)?),
-            ScriptCall::Function => self.facts.node.functions.only_reads(name),
+            ScriptCall::Function => self.facts.node.functions.declared_by(name),
             _ => None,
         }
     }
@@ -168,24 +204,19 @@ impl Engine {
         };
         let obeys = session.stream.is_some();
         match self.gates.disk.filter(|_| !flags.no_writes && !obeys) {
+            _ if self.gates.out_of_memory && !flags.allow_oom && !flags.no_writes => {
+                Err(CommandError::OutOfMemory)
+            }
+            Some(fault) => Err(CommandError::disk_fault(fault)),
+            _ if !flags.no_writes && self.gates.no_replicas => Err(CommandError::NoReplicas),
+            _ if !flags.no_writes && self.gates.read_only && !obeys => Err(CommandError::ReadOnly),
+            _ if self.gates.stale && !flags.allow_stale => Err(CommandError::MasterDown),
             _ if flags.no_cluster && session.sees_cluster(&self.config) => {
                 error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
             }
-            _ if self.gates.stale && !flags.allow_stale => error(
-                "MASTERDOWN Link with MASTER is down, replica-serve-stale-data is set to 'no' and 'allow-stale' flag \
-                 is not set on the script.",
-            ),
-            _ if !flags.no_writes && self.gates.read_only && !obeys => {
-                error("READONLY Can not run script with write flag on readonly replica")
-            }
-            Some(fault) => Err(CommandError::disk_fault_for_script(fault)),
             _ if !flags.no_writes && is_read_only => {
                 error("ERR Can not execute a script with write flag using *_ro command.")
             }
-            _ if !flags.no_writes && self.gates.no_replicas => Err(CommandError::NoReplicas),
-            _ if self.gates.out_of_memory && !flags.allow_oom && !flags.no_writes => error(
-                "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'",
-            ),
             _ => Ok(()),
         }
     }

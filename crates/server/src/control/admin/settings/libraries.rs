@@ -153,7 +153,7 @@ mod tests {
             name: (*name).into(),
             code: code.as_bytes().into(),
             functions: 1,
-            only_read: Arc::new([]),
+            declared: Arc::new([]),
         };
         libraries.iter().map(library).collect()
     }
