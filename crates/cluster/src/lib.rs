@@ -18,7 +18,7 @@
 //! 1. The shell carries out the outputs **in order, and begins each before the next**. A `Save` may take long, because
 //!    the outputs that depend on it come out only after [`Cluster::handle_saved`]: a vote or a new epoch that a crash
 //!    makes us forget could be given twice. Saves end in the order in which they were asked for, and a save that fails
-//!    ends the process.
+//!    is repeated.
 //! 2. The shell hands every `Routing` version to all data cores, and calls [`Cluster::handle_routing_applied`] when all
 //!    of them have applied it. Only then does this node claim the slots that it gained in that version on the bus. It
 //!    stops claiming lost slots at once (rule R3 of the architecture). The operator's commands (`verbs`) return the

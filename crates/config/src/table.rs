@@ -181,7 +181,7 @@ table! {
     Loglevel => choice("loglevel", LOGLEVEL, "notice").used(),
     MaxmemoryPolicy => choice("maxmemory-policy", MAXMEMORY_POLICY, "noeviction").newer(&["volatile-lrm", "allkeys-lrm", "volatile-adaptive", "allkeys-adaptive"]).used(),
     Appendfsync => choice("appendfsync", AOF_FSYNC, "everysec").used(),
-    OomScoreAdj => choice("oom-score-adj", OOM_SCORE_ADJ, "no").missing("adjusting the OOM score"),
+    OomScoreAdj => choice("oom-score-adj", OOM_SCORE_ADJ, "no").missing("an adjustable OOM score"),
     AclPubsubDefault => choice("acl-pubsub-default", ACL_PUBSUB_DEFAULT, "resetchannels").used(),
     SanitizeDumpPayload => choice("sanitize-dump-payload", SANITIZE_DUMP_PAYLOAD, "no"),
     EnableProtectedConfigs => choice("enable-protected-configs", PROTECTED_ACTION, "no").immutable().used(),

@@ -46,7 +46,7 @@ impl CommandError {
 
     /// MIGRATE runs where no command may take steps. Redis has no such case.
     pub fn migrate_takes_steps() -> CommandError {
-        fixed("ERR MIGRATE cannot be part of what is done as one")
+        fixed("ERR MIGRATE is not allowed in transactions or scripts")
     }
 
     /// The target of MIGRATE has replied with an error.

@@ -522,7 +522,7 @@ fn own_texts_are_words_of_ringslot() {
         (CommandError::transaction_too_long(), "ERR the transaction is too long"),
         (CommandError::no_script_debugger(), "ERR Ringslot has no debugger for scripts"),
         (CommandError::no_modules(), "ERR MODULE command not allowed. This server cannot load modules."),
-        (CommandError::migrate_takes_steps(), "ERR MIGRATE cannot be part of what is done as one"),
+        (CommandError::migrate_takes_steps(), "ERR MIGRATE is not allowed in transactions or scripts"),
     ]);
 }
 
