@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import runpy
 import signal
 import subprocess
 import threading
@@ -46,7 +47,6 @@ class Writer:
         self.await_writes()
         self.is_stopped.set()
         self.thread.join()
-        print(f"{self.count} keys are written, with these errors: {self.errors}")
         return self.count
 
 
@@ -97,9 +97,8 @@ def at_the_balancer(database: int) -> Any:
 
 def cluster_client() -> Any:
     os.chdir(SETUP)
-    names = {"password": (SETUP / "secrets/app.password").read_text().strip()}
-    exec(example("growing", "python", "RedisCluster").text, names)
-    return names["cluster"]
+    Path("client.py").write_text(example("growing", "python", "RedisCluster").text)
+    return runpy.run_path("client.py", {"password": Path("secrets/app.password").read_text().strip()})["cluster"]
 
 
 def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:

@@ -29,8 +29,8 @@ def read_yaml(text: str) -> list[Document]:
 
 
 def options(values: list[str]) -> list[str]:
-    """Returns the options of helm that set these values, each as `name=value`."""
-    return [f"--set={value}" for value in values]
+    """Returns the options of helm that set these values, each as `name=value` or as a whole option."""
+    return [value if value.startswith("--") else f"--set={value}" for value in values]
 
 
 def render(values: list[str], chart: Path = CHART, kubernetes: str = "1.35.0") -> dict[tuple[str, str], Document]:

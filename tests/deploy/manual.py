@@ -8,6 +8,7 @@ from functools import cache
 from sandbox import SOURCE
 
 PAGES = SOURCE / "docs/manual"
+NODE_COMMAND = r"(?:(?<![\w/-])|bin/|release/)ringslot(?: |\\\n)+(--(?!help|version)\w|\S+\.conf\b)"
 EXAMPLE = re.compile(
     r"^ *```(?P<language>\w*)\n(?P<fenced>(?s:.*?))^ *```"
     r"|(?<=\n\n)(?P<indented>(?: {4,}[^ `\n].*\n)+)"
@@ -57,3 +58,23 @@ def block(page: str, text: str, **variables: str) -> str:
         commands, count = re.subn(f"(?m)^{name}=.*", f"{name}={value}", commands)
         assert count == 1, f"{name} in {commands}"
     return commands
+
+
+@cache
+def directives() -> set[str]:
+    """Returns the words with which a line of a configuration file can begin."""
+    table = (SOURCE / "crates/config/src/table.rs").read_text()
+    return set(re.findall(r'=>[\s{]*\w+\(\s*"([\w.-]+)"', table)) | {"user", "include", "rename-command", "sentinel"}
+
+
+def is_configuration(one: Example) -> bool:
+    """Tells a configuration by its fence, by a line with a directive, or by a command that sets nodes up."""
+    if one.form == "inline":
+        return bool(re.search(rf"{NODE_COMMAND}|--set\S* \S+=", one.text))
+    first_words = set(re.findall(r"(?m)^ *([\w.-]+) +[^ =]", one.text))
+    sets_up = re.search(rf"{NODE_COMMAND}|ringslot init |helm (install|upgrade) |docker (run|compose.* up) ", one.text)
+    return one.form in ["conf", "haproxy", "ini", "yaml"] or bool(first_words & directives() or sets_up)
+
+
+def configurations(page: str) -> list[Example]:
+    return [one for one in examples(page) if is_configuration(one)]

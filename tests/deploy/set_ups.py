@@ -93,11 +93,14 @@ def the_recipe_for_one_address_works(hosts: list[Host]) -> None:
 
 
 def test(program: Path) -> None:
-    hosts = make_hosts(program)[:3]
+    six = make_hosts(program, range(1, 7))
+    hosts = six[:3]
     set_up({hosts[1].address: hosts[1]}, WORK / "single", "--tls", ["primary"])
     a_witness_and_a_balancer_on_a_host(hosts)
     three_shards_with_names_outlast_a_host(hosts)
     the_recipe_for_one_address_works(hosts)
+    set_up({host.address: host for host in hosts}, WORK / "three", "--no-sync-commit", ["primary"] + ["replica"] * 2)
+    set_up({host.address: host for host in six}, WORK / "six", "--shards 3", ["primary", "replica"] * 3)
 
 
 if __name__ == "__main__":

@@ -117,6 +117,27 @@ fn the_set_ups_of_init_and_the_recipe_for_one_address_run_on_hosts() {
 }
 
 #[test]
+#[ignore = "needs HAProxy: make test-all"]
+fn the_manual_leads_from_one_shard_to_several_and_back_under_writes() {
+    run_isolated("growing.py");
+}
+
+#[test]
+#[ignore = "needs HAProxy: make test-all"]
+fn the_manual_rotates_passwords_secrets_and_certificates() {
+    run_isolated("rotating.py");
+}
+
+#[test]
+#[ignore = "needs Redis, helm and Prometheus: make test-all"]
+fn every_configuration_of_the_manual_is_started() {
+    for program in ["prometheus", "promtool"] {
+        installed(program);
+    }
+    run_isolated("configurations.py");
+}
+
+#[test]
 #[ignore = "needs Prometheus: make test-all"]
 fn prometheus_scrapes_a_cluster_and_our_dashboard_and_rules_have_data() {
     for program in ["prometheus", "promtool"] {
