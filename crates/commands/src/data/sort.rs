@@ -289,7 +289,9 @@ struct Element {
 fn run(cx: &mut Exec, args: Args, may_store: bool, reply: &mut Reply) -> Outcome {
     let mut options = Options::read(args, may_store, Scope::of(cx, args), reads_all_keys(cx, args))?;
     if options.names_keys() && is_cluster_client(cx) && is_moving(cx, slot::slot_of(args.get(1))) {
-        return Err(CommandError::TryAgain);
+        // After TRYAGAIN, a client would repeat the writes that its script or transaction has made.
+        let is_alone = !cx.session.in_script && !cx.session.in_exec;
+        return Err(if is_alone { CommandError::TryAgain } else { CommandError::sort_in_moving_slot() });
     }
     let (key, in_script) = (cx.key(args, 1), cx.session.in_script);
     let (mut elements, wanted) = match cx.keys.find(&key) {

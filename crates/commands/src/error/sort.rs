@@ -17,6 +17,13 @@ impl CommandError {
     pub fn sort_get_in_cluster() -> CommandError {
         fixed("ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.")
     }
+
+    /// In a script or transaction, SORT has a pattern whose keys may have moved to another node.
+    pub fn sort_in_moving_slot() -> CommandError {
+        fixed(
+            "ERR BY and GET patterns of SORT denied in scripts and transactions while the slot is migrating",
+        )
+    }
 }
 
 #[cfg(test)]
