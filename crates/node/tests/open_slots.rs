@@ -414,9 +414,9 @@ fn sort_with_patterns_tries_again_while_their_keys_may_have_left() {
     check(&mut node, &[("SORT {a}l GET # STORE {a}l", ":1")]);
     // Clients must not repeat what has run in part.
     let script = b"redis.call('incr', '{a}1') return redis.call('sort', KEYS[1], 'get', '{a}*')";
-    let of_script = node.say(0, &[b"EVAL", script, b"2", b"{a}l", b"{a}1"]);
+    let of_script = node.run(0, &[b"EVAL", script, b"2", b"{a}l", b"{a}1"]);
     check(&mut node, &[("MULTI", "+OK"), (SORT, "+QUEUED")]);
-    for reply in [of_script, node.say(0, &[b"EXEC"])] {
+    for reply in [of_script, node.run(0, &[b"EXEC"])] {
         let reply = String::from_utf8_lossy(&reply);
         assert!(reply.contains("-ERR BY and GET patterns of SORT denied"), "{reply}");
     }
