@@ -251,6 +251,7 @@ fn large_values_that_nobody_reads_leave_the_keys_in_use() {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "it computes for long, and runs nothing unsafe")]
 fn time_that_passes_for_bytes_hardly_ages_what_was_learned() {
     let [by_keys, by_bytes] = [0.0, 8.0].map(|grown| {
         let (mut model, mut round) = (Model::new(0), Round::new(0));
