@@ -6,7 +6,8 @@
 //! ```
 //!
 //! 1. A job that no log follows has the data of its cut. Only after an event that [disrupts](Event::disrupts) it, or that
-//!    [saves](Event::saves), may it have the data of a later moment.
+//!    [saves](Event::saves), may it have the data of a later moment. A backup that sees a slot arrive takes a second snapshot of
+//!    the node, and so may have each key from another moment.
 //! 2. A job fails only where [`Cell::may_fail`] says so. It reports the failure, and the last good file stays as it is.
 //! 3. Afterwards the primaries have all acknowledged writes, and their replicas and the AOF have the same.
 //! 4. An event that does not disrupt a job does not make it begin anew each time.
@@ -165,7 +166,11 @@ impl Cell {
         if let Some(result) = job.result.filter(|_| ending == State::Done) {
             let last = if self.event.disrupts || self.event.saves { stage.moments.len() - 1 } else { cut };
             let found = result(stage);
-            stage.assert_moment("the job's result", &found, cut..=last, job.has_all_shards);
+            if jobs::has_second_snapshot(stage) {
+                stage.assert_each_key_is_of_a_moment(&found, cut);
+            } else {
+                stage.assert_moment("the job's result", &found, cut..=last, job.has_all_shards);
+            }
         }
         true
     }

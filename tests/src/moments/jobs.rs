@@ -254,6 +254,11 @@ fn backup(stage: &mut Stage) {
     start_tool(stage, &program().path, &["backup", "--from", &from, "--to", text(&to)]);
 }
 
+/// Returns whether a backup has asked the node again, because a slot arrived before the tool's second look at the cluster.
+pub fn has_second_snapshot(stage: &Stage) -> bool {
+    stage.path(&format!("backup/127.0.0.1-{}-2.rdb", stage.port())).exists()
+}
+
 fn export(stage: &mut Stage) {
     let (from, to) = (address(stage.port()), stage.path(FETCHED));
     stage.keep(to.clone());

@@ -415,6 +415,17 @@ impl Stage {
         }
     }
 
+    /// Checks that each key has the value, or is missing, as at the moment `first` or a later one.
+    pub fn assert_each_key_is_of_a_moment(&self, found: &Data, first: usize) {
+        let moments = &self.moments[first..];
+        for key in found.keys().chain(moments[0].keys()) {
+            assert!(
+                moments.iter().any(|moment| moment.get(key) == found.get(key)),
+                "{key:?} is of no moment"
+            );
+        }
+    }
+
     /// Returns the ports of the primaries that serve the data.
     pub fn primaries(&self) -> Vec<u16> {
         match self.is_cluster {
