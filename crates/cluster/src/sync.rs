@@ -103,6 +103,8 @@ struct Shard {
     next_try: u64,
     /// The tick at which the change under way began.
     began_at: u64,
+    /// The tick at which another node has last told a newer record.
+    learned_at: Option<u64>,
     /// The nodes that have agreed to the draft, or on a leader the primaries that keep a record of its term without being voters.
     consents: BTreeSet<NodeId>,
     /// The nodes that have lately been told the record.
@@ -133,6 +135,7 @@ impl Shard {
             part: Part::Idle,
             next_try: 0,
             began_at: 0,
+            learned_at: None,
             consents: BTreeSet::new(),
             told: BTreeSet::new(),
             live_member: None,

@@ -142,6 +142,11 @@ impl Cluster {
             self.election.request = None;
             return self.log_obstacle(now_ms, "This replica does not reach a majority of the voters.");
         }
+        if !is_manual && self.sync.awaits_successor(&self.view()) {
+            self.election.request = None;
+            return self
+                .log_obstacle(now_ms, "Another replica has won, and waits for the lease of the master.");
+        }
         let timeout = self.election_timeout_ms();
         if self.election.start_ms == 0 {
             self.schedule_election(now_ms, is_manual);

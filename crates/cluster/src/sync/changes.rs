@@ -19,7 +19,7 @@ use crate::{LogLevel, NodeId};
 use canary::{is_planted, Bug};
 use std::sync::Arc;
 
-/// For how many ticks a primary leaves the shard to a node whose record it has found. That node may be about to claim the slots.
+/// For how many ticks a node leaves the shard to another one whose record it has found. That node may be about to claim the slots.
 const COURTESY: u64 = 20;
 /// The fewest ticks that a replica, or an operator's request, has for its change. Otherwise that is two node timeouts.
 const MIN_PATIENCE: u64 = 20;
@@ -75,6 +75,17 @@ impl SyncCommit {
     /// Returns whether this node is about to become a primary. Unlike the view, this knows the changes of the present step.
     pub(super) fn is_promoted(&self, cx: &View<'_>) -> bool {
         cx.facts.is_told_to_lead || cx.is_replica() && self.has_part()
+    }
+
+    /// Returns whether a sibling has changed the record, and may still be waiting for the leases. Another election would only
+    /// end its term, and the winner would have to wait just as long.
+    pub fn awaits_successor(&self, cx: &View<'_>) -> bool {
+        let Some(shard) = &self.shard else { return false };
+        let lease = shard.lease_ms.div_ceil(TICK_MS);
+        let is_live_sibling =
+            |key| key != cx.myself && cx.nodes[key].replica_of() == cx.me().replica_of() && cx.answers(key);
+        shard.learned_at.is_some_and(|tick| cx.ticks < tick + lease + lease / 10 + COURTESY)
+            && cx.nodes.find(&shard.known().ballot.node).is_some_and(is_live_sibling)
     }
 
     /// Returns whether a member has to take over from this node, whatever the offsets are.
@@ -249,6 +260,7 @@ impl SyncCommit {
         if !shard.proposer.learn(record) {
             return;
         }
+        shard.learned_at = Some(cx.ticks);
         cx.todo.save_first();
         // A replica that stands expects the record of its primary.
         let expects_it = matches!(shard.part, Part::Candidate(Candidacy { until: Some(_), .. }));

@@ -97,6 +97,24 @@ fn a_member_replaces_a_dead_primary_and_becomes_a_voter() {
 }
 
 #[test]
+fn no_sibling_overtakes_a_successor_that_waits_for_the_lease() {
+    for (shards, restart_ms) in [(1, 100), (1, 5_000), (3, 100), (3, 5_000), (3, 10_000)] {
+        let long = Settings { sync_commit_lease_ms: 7_500, replicas_vote: Some(true), ..settings(true) };
+        let mut world = World::with_replicas_seeded(0, shards, 2, |_| long.clone());
+        world.run_until(10 * NODE_TIMEOUT, "three copies and voters", |world| {
+            world.status(0).members.len() == 3 && world.status(0).voters.len() == 3
+        });
+        world.kill(0);
+        world.run_for(restart_ms);
+        world.start(0);
+        world.run_for(16_000 - restart_ms);
+        let won: usize = world.members.iter().map(|member| member.log.matches("election won").count()).sum();
+        assert_eq!(won, 1, "{shards} shards, {restart_ms} ms\n{}", world.describe());
+        assert!(world.serves(shards) || world.serves(2 * shards));
+    }
+}
+
+#[test]
 fn a_primary_that_is_cut_off_cannot_drop_its_replica() {
     let mut world = in_sync(1);
     world.cut(&[0], &[1, 2, 3, 4, 5]);
