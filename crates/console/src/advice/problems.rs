@@ -52,7 +52,8 @@ pub const DOWN: Problem = problem(
     Outage,
     0,
     "The cluster is down: no primary serves its slots",
-    "After a start or a partition, primaries refuse clients for some seconds. If this lasts, read their logs.",
+    "After a start or a partition, primaries refuse clients for some seconds. If this lasts, read their logs, and look at the voters \
+     in CLUSTER INFO: lost voters count for the majority even after CLUSTER FORGET, until you send CLUSTER FAILOVER TAKEOVER.",
 );
 pub const UNSERVED: Problem = problem(
     Critical,
