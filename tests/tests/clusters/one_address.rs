@@ -65,6 +65,20 @@ fn each_node_looks_like_a_standalone_primary() {
 }
 
 #[test]
+fn a_replica_that_gets_a_plain_port_before_its_primary_stays_ready() {
+    let setup = Setup::subject(1).cluster().with("repl-diskless-sync-delay", "0");
+    let (primary, replica) =
+        (setup.clone().start(), setup.with("plain-port", &free_port().to_string()).start());
+    nodes::own_all_slots(&primary);
+    nodes::add_replica(&replica, &primary);
+    replica.await_log("This node refuses the clients of its plain port");
+    wait::until_ok("the replica is ready", AGREE, || {
+        let info = say(&mut replica.client(), "INFO").text();
+        info.contains("health:follows").then_some(()).ok_or(info)
+    });
+}
+
+#[test]
 fn a_second_shard_is_refused_with_the_reason() {
     let (shard, other) = (Shard::start(&Setup::subject(1), 1), Setup::subject(1).cluster().start());
     let mut client = shard.servers[0].client();

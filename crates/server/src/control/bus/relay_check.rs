@@ -4,11 +4,13 @@
 //!
 //! 1. A check begins with each new primary and each new configuration, and when a client could not be relayed.
 //! 2. A check is repeated until it succeeds. One failure does not count, because the primary may be about to change.
+//! 3. A primary without a plain port leaves this node ready. Otherwise a rolling restart that adds the port would stop at its first node.
 
 use crate::control::dial::{address_of, Dialer, Exchange};
 use crate::encryption::Tls;
 use cluster::PlainRoute;
 use commands::health::Health;
+use commands::CommandError;
 use config::Config;
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use peer_client::{login_of_node, Client, Patience, Purpose};
@@ -79,17 +81,19 @@ impl Check {
             let error = result.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())).err();
             is_due = error.is_some();
             failures = if is_due { failures + 1 } else { 0 };
-            match error {
-                None => health.set_cannot_relay(false),
-                Some(error) if failures == 2 => {
-                    tracing::warn!(
-                        "This node is not ready, because it cannot relay to {}:{}: {error}",
-                        self.host,
-                        self.port
-                    );
-                    health.set_cannot_relay(true);
-                }
-                Some(_) => {}
+            let why = error.map(|error| error.to_string()).unwrap_or_default();
+            let stays_ready = !is_due || why == CommandError::relay_without_port().to_string();
+            if failures != 1 {
+                health.set_cannot_relay(!stays_ready);
+            }
+            if failures == 2 {
+                let state =
+                    if stays_ready { "refuses the clients of its plain port" } else { "is not ready" };
+                tracing::warn!(
+                    "This node {state}, because it cannot relay to {}:{}: {why}",
+                    self.host,
+                    self.port
+                );
             }
         }
     }
