@@ -198,8 +198,8 @@ impl Loading {
         let Some(applier) = load.as_ref().and_then(|load| load.applier.as_ref()) else { return Ok(()) };
         if let Some(problem) = applier.stop() {
             return Err(format!(
-                "{}. Start the server that has written the journal, and let it rewrite the journal (BGREWRITEAOF). Or set \
-                 'replay-errors skip', which leaves such commands out",
+                "{}. If a database is missing, raise 'databases', or in a cluster 'cluster-databases'. Otherwise start the server \
+                 that has written the AOF, and let it rewrite the AOF (BGREWRITEAOF). Or set 'replay-errors skip', which leaves such commands out",
                 positions.locate(problem)
             ));
         }
