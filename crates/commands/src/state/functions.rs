@@ -6,7 +6,7 @@
 //! With `config-cluster`, the [`Changes`] of clients are kept until the control plane takes them for the ledger. Their replies wait
 //! until the ledger is stored: otherwise it would undo them after a crash.
 
-use crate::table::Flags;
+use crate::spec::flags::Flags;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
