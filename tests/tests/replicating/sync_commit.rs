@@ -203,6 +203,22 @@ fn without_a_lease_each_read_waits_for_the_replica() {
 }
 
 #[test]
+fn a_replica_that_has_not_heard_of_the_mode_serves_no_keys() {
+    let (primary, replica) = (setup(NEVER).start(), setup(NEVER).start());
+    own_all_slots(&primary);
+    served(&primary, &["SET", "k", "v"]);
+    let (mut client, id) = (replica.client(), primary.client().call(&["CLUSTER", "MYID"]).text());
+    client.call(&["CLUSTER", "MEET", "127.0.0.1", &primary.port().to_string()]).ok();
+    wait::until_ok("both agree", AGREE, || agree(&[&primary, &replica]));
+    freeze(primary.pid());
+    client.call(&["CLUSTER", "REPLICATE", &id]).ok();
+    client.call(&["READONLY"]).ok();
+    let reply = client.call(&["GET", "k"]);
+    thaw(primary.pid());
+    assert_eq!(moved_to(&reply), Some(primary.port()), "{reply:?}");
+}
+
+#[test]
 fn a_replica_serves_no_keys_and_nobody_loads_old_data() {
     let (primary, replica) = shard(setup(NEVER).with("enable-debug-command", "yes"));
     served(&primary, &["SET", "k", "v"]);

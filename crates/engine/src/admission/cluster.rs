@@ -47,7 +47,7 @@ impl Engine {
             is_own(slot)
                 || routing.importing.contains_key(&slot) && (asks(session, row) || row.has(Trait::MovesKeys))
                 || are_channels && self.serves_channels_as_replica(routing, slot)
-                || reads_on_replica(routing, session) && !writes && routing.replicates(slot)
+                || self.reads_on_replica(routing, session) && !writes && routing.replicates(slot)
         };
         let (mut first, mut is_crossed, mut may_cross) =
             (None, false, self.config.cluster_allow_cross_slot() && !are_channels);
@@ -182,22 +182,24 @@ impl Engine {
             return Err(CommandError::ClusterDown);
         }
         let owner = routing.owner(slot).ok_or(CommandError::SlotNotServed)?;
-        let reads_here = reads_on_replica(routing, session) && !row.is_write() && routing.replicates(slot);
+        let reads_here =
+            self.reads_on_replica(routing, session) && !row.is_write() && routing.replicates(slot);
         match owner.is_myself || routing.importing_from(slot).is_some() || reads_here {
             true => Ok(()),
             false => Err(CommandError::moved(slot, self.address(owner, slot, session))),
         }
+    }
+
+    /// Whether a client may read on a replica. With sync commit it may not: a replica does not know what is committed.
+    /// The directive counts, too, because a replica that joins a shard learns only later that the mode is on there.
+    fn reads_on_replica(&self, routing: &RoutingMap, session: &Session) -> bool {
+        session.readonly && !routing.sync.is_on && !self.config.sync_commit()
     }
 }
 
 /// Whether a slot is on its way to or from this node.
 fn is_moving(routing: &RoutingMap, slot: Slot) -> bool {
     routing.migrating.contains_key(&slot) || routing.importing.contains_key(&slot)
-}
-
-/// Whether a client may read on a replica. With sync commit it may not: a replica does not know what is committed.
-fn reads_on_replica(routing: &RoutingMap, session: &Session) -> bool {
-    session.readonly && !routing.sync.is_on
 }
 
 /// Whether a client knows that it uses a slot which is being imported.

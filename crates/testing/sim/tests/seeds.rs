@@ -317,10 +317,11 @@ fn a_third_of_the_primaries_are_replaced_together() {
     assert!(run_all(0..2, |seed| fleet::run_mass_failure(seed, 24)).iter().all(|run| run.failovers >= 4));
 }
 
-/// In these, a shutdown outlasts the faults while `min-sync-replicas` needs the node.
+/// In 578, a client reads from a replica that has just migrated. In the others, a shutdown outlasts the faults while
+/// `min-sync-replicas` needs the node.
 #[test]
 fn known_seeds_of_sync_commit_pass() {
-    run_all([253, 871, 1_214], |seed| SyncRun::default().run(seed));
+    run_all([253, 578, 871, 1_214], |seed| SyncRun::default().run(seed));
 }
 
 #[test]
