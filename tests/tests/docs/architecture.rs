@@ -433,7 +433,7 @@ fn what_the_pages_link_to_is_there() {
 }
 
 /// Returns the anchor of a heading, if the line is one: `## A page's title` is `a-pages-title`.
-fn anchor_of(line: &str) -> Option<String> {
+pub(super) fn anchor_of(line: &str) -> Option<String> {
     let title = line.strip_prefix('#')?.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
     Some(title.chars().filter(|letter| letter.is_alphanumeric() || "-_".contains(*letter)).collect())
 }

@@ -71,8 +71,7 @@ fn check_generated(name: &str, text: &str) {
 
 /// Returns a link to a heading of the same page.
 fn link_to_heading(heading: &str) -> String {
-    let mut anchor = heading.to_lowercase().replace(' ', "-");
-    anchor.retain(|letter| letter.is_alphanumeric() || letter == '-');
+    let anchor = super::architecture::anchor_of(&format!("## {heading}")).expect("a heading");
     format!("[{heading}](#{anchor})")
 }
 
