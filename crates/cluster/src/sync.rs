@@ -46,6 +46,7 @@ pub(crate) use stored::Stored;
 pub(crate) use transfers::{Admission, Message as TransferMessage};
 pub(crate) use votes::{Vote, Votes};
 
+use crate::machine::TICK_MS;
 use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::step::{Action, Step, View};
 use crate::wire::protocols::ModuleMessage;
@@ -142,6 +143,12 @@ impl Shard {
             outsiders: BTreeSet::new(),
             resigned_at: None,
         }
+    }
+
+    /// Returns after how many ticks a lease has ended on every node. Their clocks may differ by a tenth.
+    fn lease_ticks(&self) -> u64 {
+        let ticks = self.lease_ms.div_ceil(TICK_MS);
+        ticks + ticks.div_ceil(10)
     }
 
     fn known(&self) -> &Record {

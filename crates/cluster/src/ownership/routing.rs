@@ -126,6 +126,11 @@ impl RoutingMap {
         self.nodes.get(usize::from(*self.importing.get(&slot)?))
     }
 
+    /// Returns whether a slot moves to or from this node key by key, so that another node may have some of its keys.
+    pub fn is_moving(&self, slot: Slot) -> bool {
+        self.migrating.contains_key(&slot) || self.importing.contains_key(&slot)
+    }
+
     /// Returns the slots that this node serves to every client without a closer look: its own, but for those on their way to
     /// another node. There are none while the cluster does not serve.
     pub fn served(&self) -> SlotSet {

@@ -81,10 +81,9 @@ impl SyncCommit {
     /// end its term, and the winner would have to wait just as long.
     pub fn awaits_successor(&self, cx: &View<'_>) -> bool {
         let Some(shard) = &self.shard else { return false };
-        let lease = shard.lease_ms.div_ceil(TICK_MS);
         let is_live_sibling =
             |key| key != cx.myself && cx.nodes[key].replica_of() == cx.me().replica_of() && cx.answers(key);
-        shard.learned_at.is_some_and(|tick| cx.ticks < tick + lease + lease / 10 + COURTESY)
+        shard.learned_at.is_some_and(|tick| cx.ticks < tick + shard.lease_ticks() + COURTESY)
             && cx.nodes.find(&shard.known().ballot.node).is_some_and(is_live_sibling)
     }
 

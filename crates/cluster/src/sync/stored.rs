@@ -10,7 +10,6 @@ use super::record::{Ballot, Record, Stage};
 use super::transfers::Marks;
 use super::votes::{Vote, Votes};
 use super::{Shard, SyncCommit};
-use crate::machine::TICK_MS;
 use crate::LoadProblem;
 use std::fmt::Write;
 
@@ -54,9 +53,9 @@ fn parse_shard(text: &str) -> Option<Shard> {
 
 impl SyncCommit {
     pub fn from_stored(Stored { shard, votes, marks }: Stored) -> SyncCommit {
-        // Rule 3. Clocks may differ by a tenth, and the first tick comes at once.
-        let lease_ticks = shard.as_ref().map_or(0, |shard| shard.lease_ms.div_ceil(TICK_MS));
-        let old_leases_end = if lease_ticks == 0 { 0 } else { lease_ticks + lease_ticks.div_ceil(10) + 1 };
+        // Rule 3. The first tick comes at once.
+        let lease_ticks = shard.as_ref().map_or(0, Shard::lease_ticks);
+        let old_leases_end = if lease_ticks == 0 { 0 } else { lease_ticks + 1 };
         SyncCommit { shard, votes, marks, old_leases_end, ..SyncCommit::default() }
     }
 

@@ -152,12 +152,6 @@ fn is_cluster_client(cx: &Exec) -> bool {
     cx.session.sees_cluster(cx.config) && cx.session.stream.is_none()
 }
 
-/// Whether a slot moves key by key, so that another node has some of its keys.
-fn is_moving(cx: &Exec, slot: Slot) -> bool {
-    let Some(routing) = &cx.facts.routing else { return false };
-    routing.migrating_to(slot).or(routing.importing_from(slot)).is_some()
-}
-
 /// The keys that patterns may name (rule 4).
 #[derive(Clone, Copy)]
 enum Scope {
@@ -288,7 +282,10 @@ struct Element {
 
 fn run(cx: &mut Exec, args: Args, may_store: bool, reply: &mut Reply) -> Outcome {
     let mut options = Options::read(args, may_store, Scope::of(cx, args), reads_all_keys(cx, args))?;
-    if options.names_keys() && is_cluster_client(cx) && is_moving(cx, slot::slot_of(args.get(1))) {
+    if options.names_keys()
+        && is_cluster_client(cx)
+        && cx.facts.routing.as_ref().is_some_and(|routing| routing.is_moving(slot::slot_of(args.get(1))))
+    {
         // After TRYAGAIN, a client would repeat the writes that its script or transaction has made.
         let is_alone = !cx.session.in_script && !cx.session.in_exec;
         return Err(if is_alone { CommandError::TryAgain } else { CommandError::sort_in_moving_slot() });

@@ -55,7 +55,7 @@ impl Engine {
         request.for_each_command(session, |db, row, args| {
             let _ = row.for_each_key(args, |at| {
                 let slot = slot::slot_of(args.get(at));
-                must_wait |= is_moving(routing, slot) && self.needs_whole_slot(db, row, args);
+                must_wait |= routing.is_moving(slot) && self.needs_whole_slot(db, row, args);
                 must_wait |= routing.in_doubt.contains(slot) && !are_channels;
                 is_crossed |= *first.get_or_insert(slot) != slot;
                 may_cross &= is_own(slot) || matches!(caller, Caller::Script(_)) && is_served(slot);
@@ -125,7 +125,7 @@ impl Engine {
     pub fn has_moving_keys(&self, session: &Session, request: &Request<'_>) -> bool {
         let Some(routing) = self.moving_slots() else { return false };
         let mut moves = false;
-        request.for_each_key(session, |_, key| moves |= is_moving(routing, slot::slot_of(key)));
+        request.for_each_key(session, |_, key| moves |= routing.is_moving(slot::slot_of(key)));
         moves
     }
 
@@ -195,11 +195,6 @@ impl Engine {
     fn reads_on_replica(&self, routing: &RoutingMap, session: &Session) -> bool {
         session.readonly && !routing.sync.is_on && !self.config.sync_commit()
     }
-}
-
-/// Whether a slot is on its way to or from this node.
-fn is_moving(routing: &RoutingMap, slot: Slot) -> bool {
-    routing.migrating.contains_key(&slot) || routing.importing.contains_key(&slot)
 }
 
 /// Whether a client knows that it uses a slot which is being imported.
