@@ -841,6 +841,12 @@ impl Keyspace {
         defragmenter.step(memory, databases, budget, home)
     }
 
+    /// Returns the bytes that removed and replaced values have left since the last call.
+    #[inline]
+    pub fn take_vacated(&mut self) -> i64 {
+        std::mem::take(&mut self.memory.vacated)
+    }
+
     /// Lets [`Keyspace::defragment`] give all free pages back to the system, also if they are few (MEMORY PURGE).
     pub fn give_free_pages_back(&mut self) {
         self.defragmenter.ask_for_trim();

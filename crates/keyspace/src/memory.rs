@@ -105,6 +105,8 @@ pub(crate) struct Memory {
     pub(crate) grown: i64,
     /// See [`Keyspace::take_orphaned`](crate::Keyspace::take_orphaned).
     pub(crate) orphaned: usize,
+    /// See [`Keyspace::take_vacated`](crate::Keyspace::take_vacated).
+    pub(crate) vacated: i64,
     /// A populated chunk for the next need.
     spare: Option<Chunk>,
     /// A chunk has been asked for, and has not come yet.
@@ -155,6 +157,7 @@ impl Memory {
             moved: 0,
             grown: 0,
             orphaned: 0,
+            vacated: 0,
             spare: None,
             is_chunk_asked: false,
             foreign: Vec::new(),

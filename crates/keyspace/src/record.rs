@@ -191,6 +191,7 @@ impl Unlinked {
     pub(crate) fn free(self, memory: &mut Memory) -> Option<Boxed> {
         let Unlinked(record) = self;
         let (size, boxed) = (record.size(), record.take_box(record.value_type(), memory));
+        memory.vacated += size as i64 + boxed.as_ref().map_or(0, Boxed::memory);
         // SAFETY: the block was allocated for a record of this size, and no table refers to it.
         unsafe { memory.free_record(record.0, size) };
         boxed
@@ -209,6 +210,9 @@ impl Record {
         let old = self.size();
         let new = draft.size();
         let (hits, boxed) = (self.hits(), self.take_box(self.value_type(), memory));
+        if let Some(boxed) = &boxed {
+            memory.vacated += boxed.memory();
+        }
         let record = if same_block(old, new) {
             // SAFETY: the block has room for `new` bytes, and the caller saw to it that it does not overlap.
             unsafe { self.write(memory, draft) };
@@ -216,6 +220,7 @@ impl Record {
         } else {
             // SAFETY: the old block is not referred to any more once the caller has the new record.
             unsafe { memory.free_record(self.0, old) };
+            memory.vacated += old as i64;
             Unlinked::create(memory, draft).0
         };
         hits.into_iter().for_each(|hits| record.set_hits(hits));

@@ -45,13 +45,23 @@ const GIVE_BACK_ASKED: Duration = Duration::from_millis(50);
 /// Whether the system's allocator shall give its free pages back, too. This belongs to the process, as the allocators do.
 static IS_ASKED: AtomicBool = AtomicBool::new(false);
 
+/// Whether the cores shall release their pages for that.
+static ARE_CORES_ASKED: AtomicBool = AtomicBool::new(false);
+
 /// The thread that gives pages back.
 static GIVER: OnceLock<Thread> = OnceLock::new();
 
 /// Asks for all free pages to be given back within [`GIVE_BACK_ASKED`], also those between large blocks in use. Returns at once.
 pub fn give_back_all() {
     IS_ASKED.store(true, Ordering::Relaxed);
+    ARE_CORES_ASKED.store(true, Ordering::Relaxed);
     GIVER.get().into_iter().for_each(Thread::unpark);
+}
+
+/// Returns whether [`give_back_all`] was called since the last call. Each core should then call [`release_own_pages`]: its pages
+/// may have held keys that another core has deleted.
+pub fn take_request_for_own_pages() -> bool {
+    ARE_CORES_ASKED.swap(false, Ordering::Relaxed)
 }
 
 /// How many threads are short of memory.
@@ -110,11 +120,24 @@ pub fn give_back_aside() -> io::Result<()> {
 mod purging {
     use std::ffi::{c_char, c_int, c_long, c_void, CStr};
     use std::ptr::{null_mut, NonNull};
+    use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering::Relaxed};
 
     /// A page is sparse if less than so many percent of it are used.
     const SPARSE: usize = 80;
     /// The option that says for how many milliseconds free pages wait until any thread gives them back.
     const PURGE_DELAY: c_int = 15;
+
+    /// Values of [`Page::thread`] below this one stand for no thread.
+    const FIRST_THREAD: usize = 8;
+
+    /// The first fields of mimalloc's `mi_page_t`. A test notices if a release changes them.
+    #[repr(C)]
+    struct Page {
+        thread: AtomicUsize,
+        _free: AtomicUsize,
+        used: AtomicU16,
+        capacity: AtomicU16,
+    }
 
     // Of the library that the crate `mimalloc` links.
     extern "C" {
@@ -122,6 +145,7 @@ mod purging {
         #[cfg(test)]
         fn mi_option_get(option: c_int) -> c_long;
         fn mi_collect(force: bool);
+        fn _mi_safe_ptr_page(block: *const c_void) -> *const Page;
         fn mi_unsafe_heap_page_is_under_utilized(
             heap: *mut c_void,
             block: *mut c_void,
@@ -153,8 +177,15 @@ mod purging {
 
     /// Returns whether the block's page is sparse. It is not if it is mimalloc's next page for such blocks, or none of its pages.
     pub(super) fn is_sparse(block: NonNull<u8>) -> bool {
-        // SAFETY: the page stays as long as the block, which is the caller's. The function only reads a few numbers of the page,
-        // which may be old ones where another thread changes them.
+        // SAFETY: the page stays as long as the block, which is the caller's.
+        let Some(page) = (unsafe { _mi_safe_ptr_page(block.as_ptr().cast()).as_ref() }) else { return false };
+        if page.thread.load(Relaxed) < FIRST_THREAD {
+            // A full page belongs to no thread until the one that has filled it frees a block. That never happens after the keys
+            // have moved to another core, and mimalloc calls no such page sparse.
+            return usize::from(page.used.load(Relaxed)) * 100
+                <= usize::from(page.capacity.load(Relaxed)) * SPARSE;
+        }
+        // SAFETY: the function only reads a few numbers of the page, which may be old ones where another thread changes them.
         unsafe { mi_unsafe_heap_page_is_under_utilized(null_mut(), block.as_ptr().cast(), SPARSE) }
     }
 
@@ -188,6 +219,24 @@ mod purging {
     #[test]
     fn statistics_are_text() {
         assert!(statistics().lines().count() > 1);
+    }
+
+    #[test]
+    fn pages_that_another_thread_has_filled_become_sparse() {
+        use std::alloc::{GlobalAlloc, Layout};
+        let layout = Layout::new::<[u8; 2000]>();
+        // SAFETY: the layout is not empty.
+        let blocks: Vec<usize> =
+            (0..4000).map(|_| unsafe { super::Allocator.alloc(layout) } as usize).collect();
+        // SAFETY: each block is freed once, and not looked at afterwards.
+        let free = |block: &usize| unsafe { super::Allocator.dealloc(*block as *mut u8, layout) };
+        let kept = || blocks.iter().step_by(2);
+        let sparse =
+            || kept().filter(|block| NonNull::new(**block as *mut u8).is_some_and(is_sparse)).count();
+        assert!(sparse() < 100, "{}", sparse());
+        std::thread::scope(|scope| _ = scope.spawn(|| blocks.iter().skip(1).step_by(2).for_each(free)));
+        assert!(sparse() > 1800, "{}", sparse());
+        kept().for_each(free);
     }
 
     /// Options have numbers, which another release may deal anew.

@@ -33,6 +33,8 @@ pub enum Inbound {
     HangUp(ConnId),
     /// The core looks at what other threads show it without a message.
     Wake,
+    /// The core releases the free pages that the allocator keeps for its thread.
+    ReleasePages,
     /// The cluster bus has caught up with what clients have published.
     BusHasCaughtUp,
     /// The core tells whether the node is ready for clients. The mailbox has room for its answer.

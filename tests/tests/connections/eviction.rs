@@ -2,7 +2,6 @@
 //! limit is one for all cores.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::process::peak_resident_bytes;
 use ringslot_tests::replicas::{follow, info, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
@@ -175,20 +174,6 @@ fn a_lower_limit_takes_no_more_keys_than_it_has_to() {
             "{cores} cores: {before} bytes, then {used} and {left}; the limit is {limit}"
         );
     }
-}
-
-/// The blocks of evicted keys are of no use for the new values, so they have to go back to the system as fast as these come.
-#[test]
-fn the_process_stays_within_its_memory_when_values_change_their_size() {
-    const LIMIT: u64 = 300 * MIB;
-    let cache = Setup::subject(2).with("maxmemory", &LIMIT.to_string());
-    let server = cache.with("maxmemory-policy", "allkeys-random").start();
-    let mut client = server.client().with_deadline(PATIENCE);
-    client.call(&["DEBUG", "POPULATE", "1300000", "small", "200"]).ok();
-    assert_eq!(store(&mut client, 0..LIMIT as usize / VALUE), None);
-    assert!(number(&server, "stats", "evicted_keys") > 500_000);
-    let peak = peak_resident_bytes(server.pid());
-    assert!(peak < LIMIT * 115 / 100 + 100 * MIB, "{} MiB", peak / MIB);
 }
 
 /// Stores keys with this beginning of their names, which expire after so many seconds.

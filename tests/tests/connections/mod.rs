@@ -6,6 +6,7 @@ mod counts;
 mod every_command;
 mod eviction;
 mod fairness;
+mod fragmentation;
 mod half_closed;
 mod listening;
 mod no_memory;

@@ -290,6 +290,10 @@ async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
                 if seconds.is_multiple_of(READ_LIMITS_EVERY_S) {
                     admin.follow_memory_limit().await;
                 }
+                if runtime::memory::take_request_for_own_pages() {
+                    // A core with a full mailbox gets the next request.
+                    admin.cores.iter().for_each(|core| drop(core.try_push(Inbound::ReleasePages)));
+                }
                 admin.tell_process_facts().await;
                 admin.tls.log_counted_failures();
                 certificate_watch.handle_second(&cx, &admin.tls, &admin.config);

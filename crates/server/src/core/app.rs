@@ -283,6 +283,7 @@ impl App {
                     self.clear_ports.change_to(clear_ports);
                 }
                 Inbound::Wake => {}
+                Inbound::ReleasePages => runtime::memory::release_own_pages(),
                 Inbound::BusHasCaughtUp => {
                     // Parked publishers get a turn, even if the clients of a quicker core have used up the room.
                     self.core.set_bus_load(node::BusLoad::KeepsUp);

@@ -67,7 +67,7 @@ impl Core {
             // Where there are several cores, the turn that opens one does this.
             self.look_at_memory();
         }
-        self.pay_for_eviction();
+        self.pay_for_waste();
         if self.has_indexing() {
             self.step_in_indexes();
         }
@@ -203,7 +203,7 @@ impl Core {
         let works = self.go_on_with_script() || self.do_some_job();
         // The next command finds room, and its client has heard of what was evicted.
         self.look_at_memory();
-        let frees = self.engine.keyspace.background(FREE_STEPS) | self.pay_for_eviction();
+        let frees = self.engine.keyspace.background(FREE_STEPS) | self.pay_for_waste();
         if self.engine.has_ended_readings() {
             self.end_unread();
         }

@@ -1,4 +1,4 @@
-//! Counts the memory of a core, and joins the core to eviction (`evict.rs`) and to the defragmentation that follows it (`waste.rs`).
+//! Counts the memory of a core, and joins the core to eviction (`evict.rs`) and to defragmentation (`waste.rs`).
 
 use super::evict::{startup_memory, Elsewhere, Eviction, Step};
 use super::waste::bytes_of_further_cores;
@@ -105,7 +105,7 @@ impl Core {
             + (passing.total() - passing.counted()).max(0)
             + garbage;
         self.eviction.handle_resident(resident - waiting - bytes_of_further_cores(self.cores), limit);
-        self.waste.handle_resident(resident, self.used_by_node(), &mut self.engine);
+        self.waste.handle_resident(resident, self.used_by_node(), waiting, &mut self.engine);
     }
 
     /// Evicts keys if the node is above `maxmemory`. Shuts the gate for commands that need memory if that is not possible,
@@ -123,12 +123,15 @@ impl Core {
         }
         let (eviction, step) = self.eviction_step();
         let room = eviction.make_room(step);
-        if let Some(freed) = room.freed {
+        if room.freed.is_some() {
             self.note_event(LatencyEvent::EvictionCycle);
-            self.waste.handle_evicted(freed, self.used_by_node(), &mut self.engine);
             // Clients that keep these keys in their caches hear of it before they get any later reply.
             let is_heard = self.pass_on_eviction();
             self.eviction.handle_heard(is_heard);
+        }
+        let vacated = self.engine.keyspace.take_vacated();
+        if vacated > 0 {
+            self.waste.handle_vacated(vacated, self.used_by_node(), self.active_cores(), &mut self.engine);
         }
         self.engine.set_out_of_memory(self.system_is_short || room.is_full);
     }
@@ -150,8 +153,8 @@ impl Core {
         self.engine.settings().victims.map_or(free, |_| free.max(limit / 2))
     }
 
-    /// Does some of the defragmentation that eviction owes. Returns whether there is more.
-    pub(crate) fn pay_for_eviction(&mut self) -> bool {
+    /// Does some of the defragmentation that is owed for vacated memory. Returns whether there is more.
+    pub(crate) fn pay_for_waste(&mut self) -> bool {
         let Some(steps) = self.waste.due_steps().filter(|_| !self.locks.exclusive()) else { return false };
         let is_over = self.defragment(steps);
         self.waste.handle_defragmented(steps, is_over);

@@ -1,10 +1,12 @@
-//! Memory that the process has and nobody uses: keeps defragmentation as fast as eviction.
+//! Memory that the process has and nobody uses: keeps defragmentation as fast as the writes.
 //!
-//! Evicted keys leave holes all over the pages. If the new values have another size, they do not fit there, and the process
-//! grows as fast as clients write. The defragmentation of the ticks is much too slow for that.
+//! Keys that are evicted, deleted or overwritten leave holes all over the pages. If the new values have another size, they do not
+//! fit there, and the process grows as fast as clients write. The defragmentation of the ticks is much too slow for that.
 //!
-//! 1. A core looks at the size of the process each second, and whenever it has evicted a small part of its keys.
-//! 2. While much is wasted, each evicted byte is paid for with a step of defragmentation, at the end of the turn.
+//! 1. A core looks at the size of the process each second, and whenever its keys have vacated a small part of `maxmemory`.
+//! 2. While much is wasted, the allocators are asked for their free pages, more and more rarely unless the waste grows.
+//! 3. While that waste takes the process beyond `maxmemory`, each vacated byte is paid for with a step of defragmentation, at the
+//!    end of the turn. Why it was vacated makes no difference: a replica gets its primary's evictions as deletions.
 
 use engine::Engine;
 
@@ -14,9 +16,11 @@ pub(crate) const PROCESS_BYTES: i64 = 64 << 20;
 const CORE_BYTES: i64 = 1 << 20;
 /// Much is wasted when more than this part of the used memory comes on top of it.
 const MUCH: i64 = 16;
-/// A core looks at the process when it has evicted this part of its memory, and at least so many bytes.
+/// A core looks at the process when it has vacated this part of its share of `maxmemory`, and at least so many bytes.
 const LOOK_AFTER: i64 = 128;
 const LOOK_AFTER_BYTES: i64 = 1 << 20;
+/// The most looks between two requests for free pages, while much is wasted.
+const ASK_EVERY: u64 = 64;
 /// Steps of defragmentation that are worth a call, and the most of one turn: some five milliseconds.
 const LEAST_STEPS: usize = 4_000;
 const MOST_STEPS: usize = 200_000;
@@ -29,44 +33,63 @@ pub(super) fn bytes_of_further_cores(cores: u8) -> i64 {
 /// What a core knows of the waste.
 #[derive(Debug, Default)]
 pub(crate) struct Waste {
-    is_much: bool,
-    /// The fewest bytes that were wasted since the waste has last grown.
+    /// Whether rule 3 holds.
+    is_urgent: bool,
+    /// Bytes of the process that `maxmemory` does not count, such as the replication backlog.
+    uncounted: i64,
+    /// The fewest bytes that were wasted since the waste has last grown, and the looks that have found much waste since then.
     lowest: i64,
-    /// Bytes that were evicted since the last look.
-    evicted: i64,
-    /// Steps of defragmentation that eviction has to pay.
+    looks: u64,
+    /// Bytes that were vacated since the last look.
+    vacated: i64,
+    /// Steps of defragmentation that are still to be paid.
     owed: usize,
 }
 
 impl Waste {
-    /// Has records moved together if the process wastes much. It takes `resident` bytes, of which the cores use `used`.
-    pub fn handle_resident(&mut self, resident: i64, used: i64, engine: &mut Engine) {
-        let wasted = resident - used - PROCESS_BYTES - bytes_of_further_cores(engine.keyspace.setup().cores);
-        (self.is_much, self.lowest, self.evicted) = (wasted > used / MUCH, self.lowest.min(wasted), 0);
-        engine.keyspace.set_thrifty(self.is_much && engine.settings().maxmemory != 0);
-        if !self.is_much {
-            return;
-        }
-        if wasted - self.lowest > used / (2 * MUCH) {
-            self.lowest = wasted;
-            engine.keyspace.expect_sparse_pages();
-        }
-        engine.keyspace.gather_large(engine.facts().node.shell.is_sparse);
+    /// Notes that the process takes `resident` bytes. The cores use `used` of them, and `maxmemory` leaves out `uncounted`.
+    pub fn handle_resident(&mut self, resident: i64, used: i64, uncounted: i64, engine: &mut Engine) {
+        self.uncounted = uncounted;
+        self.look(resident, used, engine);
     }
 
-    /// Notes that keys of so many bytes were evicted, after which the cores use `used` bytes.
-    pub fn handle_evicted(&mut self, bytes: i64, used: i64, engine: &mut Engine) {
-        self.evicted += bytes;
-        if self.evicted >= LOOK_AFTER_BYTES.max(engine.keyspace.used_memory() / LOOK_AFTER) {
+    /// Notes that keys have vacated so many bytes, after which the cores use `used` bytes.
+    pub fn handle_vacated(&mut self, bytes: i64, used: i64, active_cores: u8, engine: &mut Engine) {
+        self.vacated += bytes;
+        let share = || engine.settings().maxmemory as i64 / i64::from(active_cores);
+        if self.vacated >= LOOK_AFTER_BYTES && self.vacated >= share() / LOOK_AFTER {
             let shell = engine.facts().node.shell;
-            self.handle_resident((shell.resident_bytes)() as i64, used, engine);
-            if self.is_much {
+            self.look((shell.resident_bytes)() as i64, used, engine);
+            if self.is_urgent {
                 (shell.give_memory_back)();
             }
         }
-        if self.is_much {
+        if self.is_urgent {
             self.owed += usize::try_from(bytes).unwrap_or(0);
         }
+    }
+
+    /// Has records moved together if the process wastes much.
+    fn look(&mut self, resident: i64, used: i64, engine: &mut Engine) {
+        let (limit, shell) = (engine.settings().maxmemory as i64, engine.facts().node.shell);
+        let for_data = resident - PROCESS_BYTES - bytes_of_further_cores(engine.keyspace.setup().cores);
+        let wasted = for_data - used;
+        let is_much = wasted > used / MUCH;
+        self.is_urgent = is_much && limit != 0 && for_data - self.uncounted > limit;
+        (self.lowest, self.vacated) = (self.lowest.min(wasted), 0);
+        engine.keyspace.set_thrifty(is_much && limit != 0);
+        if !is_much {
+            return;
+        }
+        if wasted - self.lowest > used / (2 * MUCH) {
+            (self.lowest, self.looks) = (wasted, 0);
+            engine.keyspace.expect_sparse_pages();
+        }
+        self.looks += 1;
+        if self.looks.is_power_of_two() || self.looks.is_multiple_of(ASK_EVERY) {
+            (shell.give_memory_back)();
+        }
+        engine.keyspace.gather_large(shell.is_sparse);
     }
 
     /// Returns how many steps of defragmentation this turn should take, if any.

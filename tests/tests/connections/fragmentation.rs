@@ -1,0 +1,95 @@
+//! Tests that the memory between values goes back to the system, whoever has removed their neighbours, and on whichever core.
+
+use ringslot_tests::client::Client;
+use ringslot_tests::process::{peak_resident_bytes, resident_bytes};
+use ringslot_tests::replicas::{follow, info, wait_in_sync};
+use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::{active_cores, wait};
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(120);
+const MIB: u64 = 1 << 20;
+const LIMIT: u64 = 300 * MIB;
+const VALUE: usize = 2000;
+/// So many values fill the limit.
+const KEYS: usize = LIMIT as usize / VALUE;
+
+/// Sends commands in pipelines. None may fail.
+fn send(client: &mut Client, commands: impl Iterator<Item = Vec<String>>) {
+    let mut commands = commands.peekable();
+    while commands.peek().is_some() {
+        for reply in client.pipeline(&commands.by_ref().take(100).collect::<Vec<_>>()) {
+            assert!(!reply.is_error(), "{reply:?}");
+        }
+    }
+}
+
+fn set(name: &str, number: usize, size: usize) -> Vec<String> {
+    vec!["SET".into(), format!("{name}:{number}"), "x".repeat(size)]
+}
+
+fn delete(name: &str, number: usize) -> Vec<String> {
+    vec!["DEL".into(), format!("{name}:{number}")]
+}
+
+#[track_caller]
+fn assert_usual_size(server: &Server) {
+    let peak = peak_resident_bytes(server.pid());
+    assert!(peak < LIMIT * 115 / 100 + 100 * MIB, "{} MiB", peak / MIB);
+}
+
+/// The blocks of evicted keys are of no use for the new values, so they have to go back to the system as fast as these come.
+#[test]
+fn a_cache_and_its_replica_stay_within_their_memory_when_values_change_their_size() {
+    let cache =
+        || Setup::subject(2).with("maxmemory", &LIMIT.to_string()).with("maxmemory-policy", "allkeys-random");
+    let (primary, replica) = (cache().with("repl-diskless-sync-delay", "0").start(), cache().start());
+    let [mut client, mut of_replica] =
+        [&primary, &replica].map(|server| server.client().with_deadline(PATIENCE));
+    client.call(&["DEBUG", "POPULATE", "1300000", "small", "200"]).ok();
+    follow(&mut of_replica, primary.port());
+    wait_in_sync(&mut client, &mut of_replica);
+    // Writes that wait for the replica would come on top of the limit.
+    for first in (0..KEYS).step_by(2000) {
+        send(&mut client, (first..first + 2000).map(|number| set("large", number, VALUE)));
+        client.call(&["WAIT", "1", "0"]);
+    }
+    assert!(info(&mut client, "stats", "evicted_keys").parse::<u64>().unwrap() > 500_000);
+    assert_usual_size(&primary);
+    assert_usual_size(&replica);
+}
+
+#[test]
+fn a_node_stays_within_its_memory_when_a_client_replaces_small_values_with_large_ones() {
+    let server = Setup::subject(2).with("maxmemory", &LIMIT.to_string()).start();
+    let mut client = server.client().with_deadline(PATIENCE);
+    client.call(&["DEBUG", "POPULATE", "660000", "small", "400"]).ok();
+    // Each pass leaves holes in all pages.
+    for pass in 0..10 {
+        send(&mut client, (pass..660_000).step_by(11).map(|number| delete("small", number)));
+        send(&mut client, (0..12_000).map(|number| set(&format!("large{pass}"), number, VALUE)));
+    }
+    assert_usual_size(&server);
+}
+
+/// The allocator ties a page to the thread that has filled it, and more tightly once that thread has freed a block of it.
+#[test]
+fn memory_goes_back_when_another_core_deletes_what_a_core_has_written() {
+    for (writers, deleters, deleted_by_writers) in [(4, 1, 0), (4, 1, 1), (1, 4, 1)] {
+        let server = Setup::subject(4).with("min-active-cores", "1").start();
+        let mut client = server.client().with_deadline(PATIENCE);
+        active_cores::force(&mut client, writers);
+        client.call(&["DEBUG", "POPULATE", &KEYS.to_string(), "key", &VALUE.to_string()]).ok();
+        for fifth in 0..4 {
+            if fifth == deleted_by_writers {
+                active_cores::force(&mut client, deleters);
+            }
+            send(&mut client, (fifth..KEYS).step_by(5).map(|number| delete("key", number)));
+        }
+        let what = format!("memory goes back after {writers} cores have written and {deleters} have deleted");
+        wait::until_ok(&what, PATIENCE, || {
+            let resident = resident_bytes(server.pid());
+            (resident < LIMIT / 5 + 100 * MIB).then_some(()).ok_or(format!("{} MiB", resident / MIB))
+        });
+    }
+}
