@@ -229,6 +229,11 @@ impl Applier {
         self.buffer.len() - self.front + self.big.as_ref().map_or(0, |(big, _)| big.len())
     }
 
+    /// Gives back the memory that a large command or a delay has left unused.
+    pub fn shrink(&mut self) {
+        self.buffer.shrink_to(2 * self.buffer.len().max(WINDOW));
+    }
+
     /// Whether all that was received is applied, but a command or transaction cut short, and what follows a stop.
     pub fn is_idle(&self) -> bool {
         self.schedule.is_idle()

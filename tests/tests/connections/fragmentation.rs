@@ -1,4 +1,4 @@
-//! Tests that the memory between values goes back to the system, whoever has removed their neighbours, and on whichever core.
+//! Tests that memory which nobody uses goes back to the system: the holes between values, and buffers that have grown.
 
 use ringslot_tests::client::Client;
 use ringslot_tests::process::{peak_resident_bytes, resident_bytes};
@@ -36,6 +36,14 @@ fn delete(name: &str, number: usize) -> Vec<String> {
 fn assert_usual_size(server: &Server) {
     let peak = peak_resident_bytes(server.pid());
     assert!(peak < LIMIT * 115 / 100 + 100 * MIB, "{} MiB", peak / MIB);
+}
+
+#[track_caller]
+fn await_resident_below(what: &str, server: &Server, most: u64) {
+    wait::until_ok(what, PATIENCE, || {
+        let resident = resident_bytes(server.pid());
+        (resident < most).then_some(()).ok_or(format!("{} MiB", resident / MIB))
+    });
 }
 
 /// The blocks of evicted keys are of no use for the new values, so they have to go back to the system as fast as these come.
@@ -87,9 +95,23 @@ fn memory_goes_back_when_another_core_deletes_what_a_core_has_written() {
             send(&mut client, (fifth..KEYS).step_by(5).map(|number| delete("key", number)));
         }
         let what = format!("memory goes back after {writers} cores have written and {deleters} have deleted");
-        wait::until_ok(&what, PATIENCE, || {
-            let resident = resident_bytes(server.pid());
-            (resident < LIMIT / 5 + 100 * MIB).then_some(()).ok_or(format!("{} MiB", resident / MIB))
-        });
+        await_resident_below(&what, &server, LIMIT / 5 + 100 * MIB);
+    }
+}
+
+#[test]
+fn the_aof_and_a_replica_keep_no_buffers_of_large_commands() {
+    let setup = || Setup::subject(1).with("appendonly", "yes").with("repl-diskless-sync-delay", "0");
+    let (primary, replica) = (setup().start(), setup().start());
+    let [mut client, mut of_replica] =
+        [&primary, &replica].map(|server| server.client().with_deadline(PATIENCE));
+    follow(&mut of_replica, primary.port());
+    wait_in_sync(&mut client, &mut of_replica);
+    let push = [vec!["RPUSH".into(), "key:0".into()], vec!["x".repeat(VALUE); 50_000]].concat();
+    for command in [set("key", 0, 100 << 20), push] {
+        send(&mut client, [command, delete("key", 0)].into_iter());
+        wait_in_sync(&mut client, &mut of_replica);
+        await_resident_below("the primary shrinks", &primary, 100 * MIB);
+        await_resident_below("the replica shrinks", &replica, 100 * MIB);
     }
 }

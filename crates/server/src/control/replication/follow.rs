@@ -370,6 +370,7 @@ impl Replication {
         drop(up);
         if second {
             self.acknowledge();
+            self.with_primary(|primary| primary.shrink());
         }
         if is_silent {
             self.restart_link("it was silent for longer than repl-timeout");

@@ -11,6 +11,9 @@ use runtime::mailbox::Sender;
 use std::cell::Cell;
 use std::collections::VecDeque;
 
+/// Bytes that [`Primary::unapplied`] keeps room for.
+const UNAPPLIED_KEPT: usize = 2 << 20;
+
 /// The primary that this node follows.
 #[derive(Default)]
 pub struct Primary {
@@ -57,6 +60,12 @@ pub struct Primary {
 }
 
 impl Primary {
+    /// Gives back the memory that a large command or a delay has left unused.
+    pub fn shrink(&mut self) {
+        self.unapplied.shrink_to(UNAPPLIED_KEPT.max(2 * self.unapplied.len()));
+        self.applier.iter_mut().for_each(Applier::shrink);
+    }
+
     /// Returns what INFO shows, if the stream is applied up to the offset `processed`.
     pub fn facts(&self, processed: u64) -> PrimaryFacts {
         PrimaryFacts {

@@ -30,6 +30,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+/// The most bytes that are kept for the next frame after a large one.
+const FRAME_KEPT: usize = 8 << 20;
+
 /// The files of an AOF that is being written.
 pub struct AofFiles {
     config: Arc<Config>,
@@ -254,9 +257,10 @@ impl AofFiles {
     fn append_with(&mut self, write: impl FnOnce(u64, &mut Vec<u8>)) -> Result<(), Failure> {
         let mut frame = std::mem::take(&mut self.frame);
         let open = self.open()?;
-        frame.clear();
         write(open.synced, &mut frame);
         let result = open.file.append(&frame);
+        frame.clear();
+        frame.shrink_to(FRAME_KEPT);
         self.frame = frame;
         Ok(result?)
     }
