@@ -88,13 +88,12 @@ pub fn subscribers(soak: &Soak, random: &mut Random) -> Outcome {
 /// Lets a script hold the core of the key to which the writers send.
 pub fn core(soak: &Soak, random: &mut Random) -> Outcome {
     const TRIAL_STEPS: f64 = 1e7;
-    stall(soak, random, |Shard { primary, .. }, key| {
+    stall(soak, random, |shard @ Shard { primary, .. }, key| {
         // The clock stands still in a script, so it counts.
         let spin = |steps: f64| {
             primary.call(&["EVAL", "for _ = 1, tonumber(ARGV[1]) do end", "1", key, &steps.to_string()])
         };
-        // The loads have to wait, and not to get BUSY.
-        with_directive(primary, "busy-reply-threshold", "0", || {
+        let hold = || {
             let start = Instant::now();
             spin(TRIAL_STEPS)?;
             let steps = TRIAL_STEPS * SCRIPT.div_duration_f64(start.elapsed());
@@ -103,6 +102,12 @@ pub fn core(soak: &Soak, random: &mut Random) -> Outcome {
                 flood(soak, primary, &writes(key), || script.is_finished())?;
                 script.join().expect("a call does not panic").map(drop)
             })
+        };
+        with_short_link(shard, || {
+            // The loads have to wait, and not to get BUSY.
+            with_directive(primary, "busy-reply-threshold", "0", hold)?;
+            // The writes that have waited come faster than the replicas can take them.
+            shard.await_replicas(soak)
         })
     })
 }
