@@ -450,7 +450,7 @@ impl Replication {
         let is_expired =
             down.timers.is_backlog_expired(config.number(Id::ReplBacklogTtl) as u64 * 1000, now_ms);
         drop(down);
-        self.wake_writers();
+        self.send_stream();
         ended.into_iter().for_each(|(id, why)| self.replica_ended(id, why));
         self.snapshots.consider();
         self.check_primary(second);
