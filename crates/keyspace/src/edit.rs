@@ -45,6 +45,8 @@ pub struct Edit<'v, T: Collection> {
     /// `None` once the collection is stored.
     value: Option<T>,
     changed: bool,
+    /// The bytes that the core used before the edit.
+    used: i64,
 }
 
 // A command calls two functions that are compiled for its type: [`View::edit`](crate::View::edit) and [`Edit::store`].
@@ -55,6 +57,7 @@ impl<'v> Spot<'v> {
     #[inline(always)]
     pub fn edit<T: Collection>(self) -> Result<Edit<'v, T>, WrongType> {
         let Keyspace { memory, scratch, .. } = &mut *self.keyspace;
+        let used = memory.used();
         let value = match self.record {
             None => T::empty_in(std::mem::take(scratch)),
             Some(record) if record.value_type() != T::TYPE => return Err(WrongType),
@@ -63,7 +66,7 @@ impl<'v> Spot<'v> {
                 Parts::Large(large) => T::from_large(large),
             },
         };
-        Ok(Edit { spot: self, value: Some(value), changed: false })
+        Ok(Edit { spot: self, value: Some(value), changed: false, used })
     }
 }
 
@@ -102,7 +105,9 @@ impl<T: Collection> Edit<'_, T> {
         }
         match (value.into_parts(), record) {
             (Parts::Large(large), Some(record)) if record.is_boxed() => {
-                record.return_large(self.spot.keyspace.memory.of(self.spot.key.place.slot), large);
+                let memory = self.spot.keyspace.memory.of(self.spot.key.place.slot);
+                record.return_large(memory, large);
+                memory.vacated += (self.used - memory.used()).max(0);
                 if self.changed {
                     let (db, slot) = (self.spot.db, self.spot.key.place.slot);
                     self.spot.keyspace.changed(db, slot, record, record.volatility());

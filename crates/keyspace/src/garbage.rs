@@ -58,7 +58,7 @@ pub(crate) struct Garbage {
     pub reusable: Reusable,
     /// How many values were freed step by step.
     pub freed: u64,
-    /// Whether the pages of a long buffer go back to the system when it is freed. Defragmentation does not move such buffers,
+    /// Whether the pages of a long buffer go back to the system when it is freed. Defragmentation moves such buffers slowly,
     /// and the allocator keeps their pages as long as one of their neighbours lives.
     pub is_thrifty: bool,
 }

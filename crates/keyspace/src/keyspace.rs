@@ -841,7 +841,7 @@ impl Keyspace {
         defragmenter.step(memory, databases, budget, home)
     }
 
-    /// Returns the bytes that removed and replaced values have left since the last call.
+    /// Returns the bytes that removed, replaced and shrunken values have left since the last call.
     #[inline]
     pub fn take_vacated(&mut self) -> i64 {
         std::mem::take(&mut self.memory.vacated)

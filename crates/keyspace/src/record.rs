@@ -58,8 +58,10 @@ const HITS: usize = 4;
 const BOXED_FRONT: usize = 16;
 const EXPIRY: usize = 8;
 
-/// Boxed values of more bytes stay in the pages where they are.
+/// Collections of more bytes stay in the pages where they are, and longer strings are moved only a few at a time.
 pub(crate) const MOST_GATHERED: usize = 64 << 10;
+/// Longer strings share their page with no other block.
+const LONGEST_GATHERED: usize = 512 << 10;
 
 /// The offsets and lengths of a record's parts.
 struct Offsets {
@@ -635,16 +637,17 @@ impl Record {
     }
 
     /// Moves the blocks of a boxed value out of sparse pages, unless it is so large that clients would notice. Returns how many
-    /// bytes were moved.
-    pub(crate) fn gather_value(self, memory: &mut Memory, is_sparse: IsSparse) -> usize {
+    /// bytes were moved. Long strings are moved only if the caller `has_time`.
+    pub(crate) fn gather_value(self, memory: &mut Memory, is_sparse: IsSparse, has_time: bool) -> usize {
         if !self.is_boxed() {
             return 0;
         }
         let Some(mut boxed) = self.take_box(self.value_type(), memory) else { return 0 };
+        let longest = if has_time { LONGEST_GATHERED } else { MOST_GATHERED };
         let moved = match &mut boxed {
             Boxed::Large(large) if large.memory() <= MOST_GATHERED => large.gather(is_sparse),
             // A reply that is being sent may share the buffer.
-            Boxed::Buffer(buffer) if buffer.len() <= MOST_GATHERED => {
+            Boxed::Buffer(buffer) if buffer.len() <= longest => {
                 Arc::get_mut(buffer).map_or(0, |buffer| gather(buffer, is_sparse))
             }
             _ => 0,

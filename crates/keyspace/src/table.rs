@@ -195,6 +195,8 @@ unsafe impl Send for Table {}
 /// in one step.
 const STEPS_FOR_VALUE: usize = 12;
 const GATHERED_IN_A_STEP: usize = 16;
+/// After so many steps in one segment, its other long strings wait for the next round.
+const STEPS_FOR_LONG_STRINGS: usize = (2 << 20) / GATHERED_IN_A_STEP;
 
 /// Computes the hash of a record's key, for splits and cursors.
 pub(crate) type Rehash<'a> = &'a dyn Fn(&[u8]) -> u64;
@@ -580,7 +582,7 @@ impl Table {
             let Some(record) = segment.record(at) else { continue };
             let (mut gathered, is_large) = (0, record.is_boxed() || record.size() > MAX_SLAB);
             if let Some(is_sparse) = memory.sparse.filter(|_| is_large) {
-                gathered = record.gather_value(memory, is_sparse);
+                gathered = record.gather_value(memory, is_sparse, steps < STEPS_FOR_LONG_STRINGS);
                 steps += STEPS_FOR_VALUE + gathered / GATHERED_IN_A_STEP;
             }
             // SAFETY: the entry gets the new record below.

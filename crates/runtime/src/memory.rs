@@ -127,8 +127,8 @@ mod purging {
     /// The option that says for how many milliseconds free pages wait until any thread gives them back.
     const PURGE_DELAY: c_int = 15;
 
-    /// Values of [`Page::thread`] below this one stand for no thread.
-    const FIRST_THREAD: usize = 8;
+    /// The bits of [`Page::thread`] that are flags.
+    const FLAGS: usize = 3;
 
     /// The first fields of mimalloc's `mi_page_t`. A test notices if a release changes them.
     #[repr(C)]
@@ -145,6 +145,7 @@ mod purging {
         #[cfg(test)]
         fn mi_option_get(option: c_int) -> c_long;
         fn mi_collect(force: bool);
+        fn _mi_thread_id() -> usize;
         fn _mi_safe_ptr_page(block: *const c_void) -> *const Page;
         fn mi_unsafe_heap_page_is_under_utilized(
             heap: *mut c_void,
@@ -175,17 +176,18 @@ mod purging {
         unsafe { mi_collect(false) }
     }
 
-    /// Returns whether the block's page is sparse. It is not if it is mimalloc's next page for such blocks, or none of its pages.
+    /// Returns whether the block's page is sparse. It is not if it is this thread's next page for such blocks, or none of mimalloc's.
     pub(super) fn is_sparse(block: NonNull<u8>) -> bool {
         // SAFETY: the page stays as long as the block, which is the caller's.
         let Some(page) = (unsafe { _mi_safe_ptr_page(block.as_ptr().cast()).as_ref() }) else { return false };
-        if page.thread.load(Relaxed) < FIRST_THREAD {
-            // A full page belongs to no thread until the one that has filled it frees a block. That never happens after the keys
-            // have moved to another core, and mimalloc calls no such page sparse.
+        // SAFETY: the function only reads the address of the thread's own storage.
+        if page.thread.load(Relaxed) & !FLAGS != unsafe { _mi_thread_id() } {
+            // After keys have moved to another core, their pages belong to no thread, or may be the next ones of a parked core.
+            // mimalloc calls neither sparse.
             return usize::from(page.used.load(Relaxed)) * 100
                 <= usize::from(page.capacity.load(Relaxed)) * SPARSE;
         }
-        // SAFETY: the function only reads a few numbers of the page, which may be old ones where another thread changes them.
+        // SAFETY: the function only reads a few numbers of this thread's page.
         unsafe { mi_unsafe_heap_page_is_under_utilized(null_mut(), block.as_ptr().cast(), SPARSE) }
     }
 

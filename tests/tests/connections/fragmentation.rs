@@ -100,7 +100,16 @@ fn memory_goes_back_when_another_core_deletes_what_a_core_has_written() {
 }
 
 #[test]
-fn the_aof_and_a_replica_keep_no_buffers_of_large_commands() {
+fn memory_goes_back_between_long_strings() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client().with_deadline(PATIENCE);
+    client.call(&["DEBUG", "POPULATE", "2400", "key", "100000"]).ok();
+    send(&mut client, (0..2400).filter(|number| number % 8 != 0).map(|number| delete("key", number)));
+    await_resident_below("the node shrinks", &server, 130 * MIB);
+}
+
+#[test]
+fn a_primary_and_its_replica_keep_no_buffers_of_large_commands() {
     let setup = || Setup::subject(1).with("appendonly", "yes").with("repl-diskless-sync-delay", "0");
     let (primary, replica) = (setup().start(), setup().start());
     let [mut client, mut of_replica] =

@@ -27,6 +27,24 @@ fn elements(list: ListRef<'_>) -> Vec<Vec<u8>> {
     list.iter().map(|item| item.to_bytes().into_owned()).collect()
 }
 
+#[test]
+fn a_collection_that_shrinks_vacates_what_it_frees() {
+    let mut keys = keyspace();
+    let mut change = |change: fn(&mut List)| {
+        let before = keys.used_memory();
+        let mut view = view(&mut keys);
+        let key = view.locate(b"list");
+        change(&mut view.edit::<List>(&key).unwrap());
+        (keys.take_vacated(), before - keys.used_memory())
+    };
+    for _ in 0..2 {
+        let (vacated, _) = change(|list| list.push([&[7; 3000][..]; 10].into_iter(), End::Back, &LIMITS));
+        assert_eq!(vacated, 0);
+    }
+    let (vacated, freed) = change(|list| (0..10).for_each(|_| _ = list.pop(End::Front, &LIMITS, |_| ())));
+    assert!(vacated == freed && freed > 20_000, "{vacated} of {freed}");
+}
+
 /// Lists grow beyond their records and shrink back to nothing. They are moved, copied, lent and given
 /// expiries.
 #[test]
