@@ -2,7 +2,7 @@
 
 use ringslot_tests::client::Client;
 use ringslot_tests::process::{peak_resident_bytes, resident_bytes};
-use ringslot_tests::replicas::{follow, info, wait_in_sync};
+use ringslot_tests::replicas::{count, follow, wait_in_sync};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{active_cores, wait};
 use std::time::Duration;
@@ -46,11 +46,23 @@ fn await_resident_below(what: &str, server: &Server, most: u64) {
     });
 }
 
+fn cache() -> Setup {
+    Setup::subject(2).with("maxmemory", &LIMIT.to_string()).with("maxmemory-policy", "allkeys-random")
+}
+
 /// The blocks of evicted keys are of no use for the new values, so they have to go back to the system as fast as these come.
 #[test]
+fn a_cache_stays_within_its_memory_when_values_change_their_size() {
+    let server = cache().start();
+    let mut client = server.client().with_deadline(PATIENCE);
+    client.call(&["DEBUG", "POPULATE", "1300000", "small", "200"]).ok();
+    send(&mut client, (0..KEYS).map(|number| set("large", number, VALUE)));
+    assert!(count(&mut client, "stats", "evicted_keys") > 500_000);
+    assert_usual_size(&server);
+}
+
+#[test]
 fn a_cache_and_its_replica_stay_within_their_memory_when_values_change_their_size() {
-    let cache =
-        || Setup::subject(2).with("maxmemory", &LIMIT.to_string()).with("maxmemory-policy", "allkeys-random");
     let (primary, replica) = (cache().with("repl-diskless-sync-delay", "0").start(), cache().start());
     let [mut client, mut of_replica] =
         [&primary, &replica].map(|server| server.client().with_deadline(PATIENCE));
@@ -62,7 +74,7 @@ fn a_cache_and_its_replica_stay_within_their_memory_when_values_change_their_siz
         send(&mut client, (first..first + 2000).map(|number| set("large", number, VALUE)));
         client.call(&["WAIT", "1", "0"]);
     }
-    assert!(info(&mut client, "stats", "evicted_keys").parse::<u64>().unwrap() > 500_000);
+    assert!(count(&mut client, "stats", "evicted_keys") > 500_000);
     assert_usual_size(&primary);
     assert_usual_size(&replica);
 }
