@@ -201,6 +201,11 @@ fn all_nodes_have_the_same_directives_and_libraries_after_faults() {
 }
 
 #[test]
+fn a_primary_that_was_cut_off_follows_a_successor_that_returns_a_minute_later() {
+    assert!(run_all([153], |seed| fleet::run_settings(seed, 120))[0].acknowledged > 0);
+}
+
+#[test]
 fn all_copies_of_documents_and_sketches_are_equal() {
     let runs = run_all(0..4, fleet::run_further_types);
     assert!(
@@ -228,7 +233,9 @@ fn a_cluster_with_several_databases_survives_faults_and_moves() {
 
 #[test]
 fn a_cluster_forms_itself_among_faults() {
-    assert!(run_all(0..6, fleet::run_forming).iter().all(|run| run.faults > 0 && run.acknowledged > 0));
+    // In the last seed, a node draws an epoch that it cannot save, and is killed.
+    let runs = run_all((0..6).chain([250]), fleet::run_forming);
+    assert!(runs.iter().all(|run| run.faults > 0 && run.acknowledged > 0));
 }
 
 #[test]

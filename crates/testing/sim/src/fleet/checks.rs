@@ -84,9 +84,13 @@ impl Fleet {
             };
             let current = field("cluster_current_epoch");
             let name = self.hosts[host].name.clone();
-            let before = self.epochs.insert(name.clone(), current).unwrap_or(0);
+            let before = self.epochs.get(&name).copied().unwrap_or(0);
             if current < before {
                 return Err(format!("{name} goes back from epoch {before} to {current}"));
+            }
+            // CLUSTER INFO also shows an epoch that cannot be saved. No other node hears of that one, so a crash may take it back.
+            if !self.failing_disks.contains_key(&host) {
+                self.epochs.insert(name, current);
             }
         }
         Ok(())

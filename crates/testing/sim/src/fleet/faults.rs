@@ -137,12 +137,16 @@ impl Fleet {
         }
     }
 
+    /// Returns whether a link from this host or to it is cut.
+    pub(super) fn is_cut(&self, host: usize) -> bool {
+        self.cuts.iter().any(|&(from, to)| from == host || to == host)
+    }
+
     /// Records the time for all hosts that are down or cut off now.
     pub(super) fn record_troubles(&mut self) {
         let now = self.world.now_us();
         for host in 0..self.hosts.len() {
-            let is_cut = self.cuts.iter().any(|&(from, to)| from == host || to == host);
-            if is_cut || !self.hosts[host].is_up() {
+            if self.is_cut(host) || !self.hosts[host].is_up() {
                 self.hosts[host].troubled_us = now;
             }
         }

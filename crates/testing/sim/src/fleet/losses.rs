@@ -4,12 +4,13 @@
 //! write may be lost:
 //!
 //! 1. If any host that has the newest value of a key is healthy, that value stays. A key that was migrated is at its new host: as
-//!    long as that one is in trouble, or if it has lost the key in a trouble, an old copy elsewhere may go.
+//!    long as that one is in trouble, or if it has lost the key in a trouble, an old copy elsewhere may go. A value that a primary
+//!    took while it was cut off, and that no other host has seen, may go whenever it syncs with its successor.
 //! 2. A single fault loses no write that was acknowledged more than [`LAG_US`] before it.
 
 use super::writer::Written;
 use super::Fleet;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How far a replica may be behind its primary without faults, microseconds.
 const LAG_US: u64 = 100_000;
@@ -21,6 +22,8 @@ pub(super) struct Holdings {
     newest: BTreeMap<String, (u64, Vec<usize>)>,
     /// Keys that were migrated, with the host that has to keep them now, and since when.
     handed_over: BTreeMap<String, (usize, u64)>,
+    /// Keys whose newest value was written on a host that was cut off, and has reached no other.
+    stranded: BTreeSet<String>,
 }
 
 impl Holdings {
@@ -46,7 +49,9 @@ impl Fleet {
             }
         }
         let handed_over = self.holdings.handed_over.clone();
-        let now = Holdings { at_us: self.world.now_us(), newest, handed_over };
+        let stranded = newest.iter().filter(|(key, (value, holders))| self.is_stranded(key, *value, holders));
+        let stranded = stranded.map(|(key, _)| key.clone()).collect();
+        let now = Holdings { at_us: self.world.now_us(), newest, handed_over, stranded };
         let before = std::mem::replace(&mut self.holdings, now);
         let is_well = |host: &usize| !self.was_troubled(*host, before.at_us);
         for (key, (value, holders)) in before.newest {
@@ -55,11 +60,20 @@ impl Fleet {
             let is_kept = before.handed_over.get(&key).is_none_or(|(to, since_us)| {
                 is_well(to) && (holders.contains(to) || !self.was_troubled(*to, *since_us))
             });
-            if let Some(host) = well.filter(|_| left < value && is_kept) {
+            if let Some(host) = well.filter(|_| left < value && is_kept && !before.stranded.contains(&key)) {
                 return Err(format!("host {host} was well and held {key} = {value}: now it is {left}"));
             }
         }
         Ok(())
+    }
+
+    fn is_stranded(&self, key: &str, value: u64, holders: &[usize]) -> bool {
+        let [host] = *holders else { return false };
+        match self.holdings.newest.get(key) {
+            Some((earlier, _)) if *earlier > value => false,
+            Some((earlier, _)) if *earlier == value => self.holdings.stranded.contains(key),
+            _ => self.is_cut(host),
+        }
     }
 
     /// Returns the values that the next fault must not lose (rule 2). Values that earlier faults have lost are not
