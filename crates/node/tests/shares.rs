@@ -67,3 +67,22 @@ fn short_commands_are_counted_themselves() {
     }
     assert_eq!((answered(&node)[0], is_paused(&node)), (10_000, false));
 }
+
+#[test]
+fn writes_that_have_piled_up_reach_the_log_in_parts() {
+    for (clients, each, size) in [(1, 40, 1 << 20), (3, 100, 128 << 10), (3, 1, 9 << 20)] {
+        let mut node = Node::new(1);
+        node.cores[0].want_log(true);
+        node.ask(3, &["CLIENT", "PAUSE", "99999", "WRITE"]);
+        let writes = command(&["SET".into(), "key".into(), "x".repeat(size)]).repeat(each);
+        (0..clients).for_each(|client| node.send_bytes(client, &writes));
+        node.ask(3, &["CLIENT", "UNPAUSE"]);
+        while node.cores[0].next_wait_ms().is_some_and(|ms| ms <= node.now_us / 1000) {
+            node.turn(0, |_| {});
+        }
+        (0..clients).for_each(|client| assert_eq!(node.text(client), "+OK\r\n".repeat(each)));
+        let lengths: Vec<usize> = node.log.iter().map(|sealed| sealed.bytes.len()).collect();
+        assert_eq!(lengths.iter().sum::<usize>(), usize::from(clients) * writes.len());
+        assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
+    }
+}

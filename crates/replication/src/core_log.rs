@@ -266,6 +266,12 @@ impl CoreLog {
         self.changed
     }
 
+    /// Returns how many bytes the changes without a number have.
+    #[inline]
+    pub fn open_bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
     /// Ends a turn. If a number was drawn for it, seals the changes under that number. Returns the core's last number.
     pub fn seal(&mut self, number: Option<u64>) -> u64 {
         if let Some(number) = number {

@@ -65,6 +65,8 @@ pub struct Limits {
     pub big_threshold: usize,
     /// A batch with this many arguments takes no more commands.
     pub batch_args: usize,
+    /// Neither does a batch with this many bytes.
+    pub batch_bytes: usize,
     /// Whether the client has authenticated, or does not have to.
     pub authenticated: bool,
 }
@@ -77,6 +79,7 @@ impl Default for Limits {
             max_query: 1 << 30,
             big_threshold: 32 << 10,
             batch_args: usize::MAX,
+            batch_bytes: usize::MAX,
             authenticated: true,
         }
     }
@@ -300,8 +303,8 @@ pub fn parse(
     out.clear();
     let window = &buffer[..buffer.len().min(MAX_OFFSET)];
     let max_commands = if limits.authenticated { max_commands } else { max_commands.min(1) };
-    let mut at = 0;
-    while out.frames.len() < max_commands && out.args.len() < limits.batch_args && at < window.len() {
+    let (mut at, full_at) = (0, window.len().min(limits.batch_bytes));
+    while out.frames.len() < max_commands && out.args.len() < limits.batch_args && at < full_at {
         let found = if partial.in_progress() {
             resume(window, partial, limits, out)?
         } else if window[at] == b'*' {

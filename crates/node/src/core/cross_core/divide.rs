@@ -46,7 +46,7 @@ const SPARE_BYTES: usize = 2 << 20;
 /// Entries of one turn: for so many shares there is room where a core is not crowded.
 const ENTRIES_A_TURN: usize = 128;
 /// Bytes of commands that one entry has at most, about: what is larger travels.
-const ENTRY_BYTES: usize = 64 << 20;
+const ENTRY_BYTES: usize = 8 << 20;
 
 /// Where the reply of a command comes from.
 #[derive(Clone, Copy)]

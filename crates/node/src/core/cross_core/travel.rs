@@ -58,6 +58,7 @@ impl Core {
             // Its command has been tried where the connection is.
             return self.go_home(batch);
         }
+        self.look_at_open_log();
         if batch.atomic && self.must_lock(&batch) {
             return self.ask_locks(batch);
         }

@@ -28,6 +28,9 @@ use std::sync::Arc;
 
 /// Bytes of the log that wait to be taken, above which writes are held back.
 const LOG_KEPT: usize = 64 << 20;
+/// Bytes of one turn's changes, above which further writes wait for the next turn. The backlog and the AOF each copy the changes of a
+/// turn as a whole, so the writes that have piled up during a pause would otherwise take several times their memory.
+const LOG_A_TURN: usize = 8 << 20;
 
 /// How long commands wait for a load before they are refused, milliseconds. Looked at when facts come.
 const SHORT_LOAD_MS: u64 = 200;
@@ -70,6 +73,8 @@ pub(crate) struct Roles {
     /// Writes are held back because the log is not read fast enough: this core's, or that of all cores.
     log_is_long: bool,
     log_is_behind: bool,
+    /// Writes are held back because this turn has reached [`LOG_A_TURN`].
+    pub turn_is_full: bool,
     /// Whether the lease of the bus has run out, or has begun again, since the last turn.
     pub has_new_lease: bool,
     /// This node is a replica that takes writes of its clients.
@@ -194,6 +199,7 @@ impl Core {
             },
             writes_held: self.roles.holds.are_in_force()
                 || self.roles.log_is_long
+                || self.roles.turn_is_full
                 || self.plain.awaits_listeners()
                 || self.engine.facts().routing.as_ref().is_some_and(|map| map.holds_writes)
                 || self.engine.facts().is_bus_stalled()
@@ -255,8 +261,21 @@ impl Core {
         let is_long = self.roles.log_is_behind
             || has_too_many_posted
             || kept > if self.roles.log_is_long { most / 2 } else { most };
-        if is_long != self.roles.log_is_long {
+        let was_full = std::mem::take(&mut self.roles.turn_is_full);
+        if was_full || is_long != self.roles.log_is_long {
             self.roles.log_is_long = is_long;
+            self.set_gates();
+            // Writes that have waited go first. Otherwise new ones could fill every turn.
+            self.run_ready();
+        }
+    }
+
+    /// Holds writes back for the rest of the turn, if that has changed enough.
+    #[inline]
+    pub(crate) fn look_at_open_log(&mut self) {
+        let bytes = self.engine.log.open_bytes();
+        if bytes > 0 && !self.roles.turn_is_full && bytes > self.engine.facts().node.scale.of(LOG_A_TURN) {
+            self.roles.turn_is_full = true;
             self.set_gates();
         }
     }
