@@ -67,7 +67,8 @@ impl Filler {
     /// Makes keys until there are enough, or until the node answers with OOM. Returns that error.
     fn fill(&mut self, stage: &mut Stage, is_enough: impl Fn(Figures) -> bool) -> Outcome<Option<String>> {
         let (mut client, mut bytes) = (stage.skimmer(), Vec::new());
-        while !is_enough(stage.figures()) {
+        let mut now = stage.figures();
+        while !is_enough(now) {
             let (mut commands, end) = (0, self.keys + (1 + self.keys / 8).min(BATCH_KEYS));
             bytes.clear();
             while bytes.len() < BATCH_BYTES && self.keys < end {
@@ -78,8 +79,12 @@ impl Filler {
                 .exchange(&bytes, commands)
                 .map_err(|why| format!("CLOSED: the client has no reply: {why}"))?;
             stage.judge_peak()?;
+            let before = std::mem::replace(&mut now, stage.figures());
             match error {
                 Some(error) if error.starts_with("OOM") => return Ok(Some(error)),
+                // LRU counts in seconds, so a key can be evicted between the command that makes it and the one that fills it.
+                Some(error) if error.contains("does not exist") && now.evicted_keys > before.evicted_keys => {
+                }
                 Some(error) => return Err(format!("REFUSED: {error}")),
                 None => {}
             }
