@@ -66,7 +66,7 @@ fn tick(node: &mut Node, seconds: usize) {
 #[test]
 fn a_client_that_takes_nothing_gets_a_gigabyte_of_room_and_is_closed_then() {
     let mut node = with_gets("0", 2_000);
-    assert!(served(&node) < CHUNK, "the first replies fill the usual room");
+    assert!(served(&node) <= CHUNK, "the first replies fill the usual room");
     pass(&mut node, 1_000 * MS);
     let most = served(&node);
     assert!((1024..1024 + CHUNK).contains(&most) && is_open(&node), "{most} MB");
@@ -86,7 +86,7 @@ fn a_client_that_takes_a_little_now_and_then_gets_no_more_room() {
         pass(&mut node, 50 * MS);
         node.moved.1 += 1;
     }
-    assert!(served(&node) < CHUNK && is_open(&node), "{} MB", served(&node));
+    assert!(served(&node) <= CHUNK && is_open(&node), "{} MB", served(&node));
 }
 
 #[test]

@@ -71,14 +71,15 @@ fn short_commands_are_counted_themselves() {
 #[test]
 fn writes_that_have_piled_up_reach_the_log_in_parts() {
     for (clients, each, size) in [(1, 40, 1 << 20), (3, 100, 128 << 10), (3, 1, 9 << 20)] {
-        let mut node = Node::new(1);
-        node.cores[0].want_log(true);
+        let mut node = Node::new(2);
+        node.cores.iter_mut().for_each(|core| core.want_log(true));
         node.ask(3, &["CLIENT", "PAUSE", "99999", "WRITE"]);
         let writes = command(&["SET".into(), "key".into(), "x".repeat(size)]).repeat(each);
         (0..clients).for_each(|client| node.send_bytes(client, &writes));
         node.ask(3, &["CLIENT", "UNPAUSE"]);
-        while node.cores[0].next_wait_ms().is_some_and(|ms| ms <= node.now_us / 1000) {
-            node.turn(0, |_| {});
+        while node.step()
+            || node.cores.iter().any(|core| core.next_wait_ms().is_some_and(|ms| ms <= node.now_us / 1000))
+        {
         }
         (0..clients).for_each(|client| assert_eq!(node.text(client), "+OK\r\n".repeat(each)));
         let lengths: Vec<usize> = node.log.iter().map(|sealed| sealed.bytes.len()).collect();
