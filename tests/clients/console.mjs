@@ -43,6 +43,8 @@ async function open(view) {
 
 async function namesStayText() {
   await nodes[0].client("SETNAME", CLIENT);
+  // The page has the latest 20 slow commands of all nodes. On a busy machine, those of other nodes would push ours out.
+  for (const node of nodes) await node.pipeline().config("SET", "slowlog-log-slower-than", -1).slowlog("RESET").exec();
   await nodes[0].config("SET", "slowlog-log-slower-than", 0, "hotkeys-sampling-percentage", 100);
   for (const key of KEYS.keys()) await nodes[0].set(key, "x".repeat(5000));
   await nodes[0].config("SET", "slowlog-log-slower-than", -1);
