@@ -295,8 +295,6 @@ struct Fleet {
     writers: Vec<Writer>,
     guests: Guests,
     summary: Summary,
-    /// The current epoch that each node told last, by its node id.
-    epochs: BTreeMap<String, u64>,
     /// The pairs of hosts between which nothing passes, from the first to the second.
     cuts: BTreeSet<(usize, usize)>,
     /// The time of the next planned crash in microseconds, and its host.
@@ -341,7 +339,6 @@ impl Fleet {
             writers: Vec::new(),
             guests: Guests::default(),
             summary: Summary::default(),
-            epochs: BTreeMap::new(),
             cuts: BTreeSet::new(),
             planned_crash: None,
             failing_disks: BTreeMap::new(),

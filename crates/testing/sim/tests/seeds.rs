@@ -233,8 +233,8 @@ fn a_cluster_with_several_databases_survives_faults_and_moves() {
 
 #[test]
 fn a_cluster_forms_itself_among_faults() {
-    // In the last seed, a node draws an epoch that it cannot save, and is killed.
-    let runs = run_all((0..6).chain([250]), fleet::run_forming);
+    // In the last two seeds, a node crashes with an epoch that it could not save.
+    let runs = run_all((0..6).chain([250, 316]), fleet::run_forming);
     assert!(runs.iter().all(|run| run.faults > 0 && run.acknowledged > 0));
 }
 

@@ -1,5 +1,6 @@
 //! Checks that have to hold during the faults and after them.
 
+use super::host::Host;
 use super::promises::check_pairs;
 use super::request::database_of;
 use super::{Fleet, RECOVERY_US, SECOND_US};
@@ -73,7 +74,8 @@ impl Fleet {
         }
     }
 
-    /// Checks that no node's epoch has become lower, not even by a restart.
+    /// Checks that no node's epoch has become lower. A restart may take back only an epoch that the node has not announced on the
+    /// bus: CLUSTER INFO shows an epoch before it is saved.
     pub(super) fn watch_epochs(&mut self) -> Result<(), String> {
         for host in 0..self.hosts.len() {
             // A host that does not answer is checked the next time.
@@ -83,14 +85,11 @@ impl Fleet {
                 line.and_then(|value| value.trim().parse::<u64>().ok()).unwrap_or(0)
             };
             let current = field("cluster_current_epoch");
-            let name = self.hosts[host].name.clone();
-            let before = self.epochs.get(&name).copied().unwrap_or(0);
+            let Host { name, process: Some(process), .. } = &mut self.hosts[host] else { continue };
+            let shown = process.shown_epochs.insert(name.clone(), current).unwrap_or(0);
+            let before = shown.max(self.votes.announced_epoch(name));
             if current < before {
                 return Err(format!("{name} goes back from epoch {before} to {current}"));
-            }
-            // CLUSTER INFO also shows an epoch that cannot be saved. No other node hears of that one, so a crash may take it back.
-            if !self.failing_disks.contains_key(&host) {
-                self.epochs.insert(name, current);
             }
         }
         Ok(())

@@ -8,6 +8,7 @@ use runtime::data::Bell;
 use runtime::simulated::{HostId, SimulatedCore, World};
 use server::assembly::{assemble, lay_cluster_settings_over, node_facts, ControlPlane};
 use server::core::Owner;
+use std::collections::BTreeMap;
 use std::mem::ManuallyDrop;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -23,6 +24,8 @@ pub(super) struct Process {
     threads: Vec<Thread>,
     control: ControlPlane,
     pub facts: Arc<NodeFacts>,
+    /// The current epoch that CLUSTER INFO has shown last, by node id. A reset gives the node another id.
+    pub shown_epochs: BTreeMap<String, u64>,
     has_stopped: bool,
 }
 
@@ -52,7 +55,7 @@ impl Process {
                 SimulatedCore::new(world, host, number, listeners.clone(), bell, app())
             });
             let threads = cores.map(|core| Thread { core, resting_until_us: 0 }).collect();
-            Ok(Process { host, threads, control, facts, has_stopped: false })
+            Ok(Process { host, threads, control, facts, shown_epochs: BTreeMap::new(), has_stopped: false })
         })
     }
 

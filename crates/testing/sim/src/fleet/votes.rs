@@ -7,7 +7,7 @@
 use super::Fleet;
 use cluster::codec::{Body, ClaimedRole, Message, Packet};
 use cluster::packet_reader::PacketReader;
-use cluster::NodeId;
+use cluster::{MessageFlags, NodeId};
 use runtime::simulated::HostId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -31,12 +31,19 @@ struct Tally {
     candidates: BTreeSet<(NodeId, u64)>,
     /// The node that was elected in each epoch.
     winners: BTreeMap<u64, NodeId>,
+    /// The highest current epoch that each node has announced, and so must have on disk.
+    announced: BTreeMap<NodeId, u64>,
 }
 
 impl Votes {
     /// Returns how many elections had a winner.
     pub fn won(&self) -> u64 {
         self.tally.winners.len() as u64
+    }
+
+    /// Returns the highest current epoch that a node has announced. That is 0 on a bus with a secret, which is not read.
+    pub fn announced_epoch(&self, name: &str) -> u64 {
+        NodeId::parse(name.as_bytes()).and_then(|id| self.tally.announced.get(&id).copied()).unwrap_or(0)
     }
 }
 
@@ -45,6 +52,13 @@ impl Tally {
     fn count(&mut self, message: &Message, to: HostId) -> Result<(), String> {
         let header = &message.header;
         let Some(sender) = header.sender else { return Ok(()) };
+        // The messages of a manual failover do not wait for the disk.
+        if !header.message_flags.has(MessageFlags::PAUSED)
+            && !header.message_flags.has(MessageFlags::FORCEACK)
+        {
+            let announced = self.announced.entry(sender).or_default();
+            *announced = header.current_epoch.max(*announced);
+        }
         match message.body {
             Body::AuthRequest => drop(self.candidates.insert((sender, header.current_epoch))),
             Body::AuthAck => {
