@@ -295,6 +295,22 @@ fn a_message_counts_once_and_stuck_subscribers_go_before_the_keys() {
 }
 
 #[test]
+fn a_slow_reader_gets_no_copy_of_its_backlog_when_a_send_ends_beside_a_new_push() {
+    for (listen, verb) in [(&["MONITOR"][..], "SET"), (&["SUBSCRIBE", "news"], "PUBLISH")] {
+        let (mut node, _) = with_lists(1, &[]);
+        node.ask(1, listen);
+        node.reads = false;
+        let request = format!("{verb} news {}\r\n", "x".repeat(2_000));
+        (0..1_000).for_each(|_| node.receive(0, request.as_bytes()));
+        node.turn(0, |core| {
+            core.handle_received(ConnId(0), request.as_bytes());
+            core.handle_sent(ConnId(1), None);
+        });
+        assert!(passing(&node).held(Use::Unsent) > 1 << 20, "{verb}");
+    }
+}
+
+#[test]
 fn a_client_that_writes_before_it_reads_gets_room_for_its_commands() {
     let (mut node, _) = with_lists(1, &[]);
     node.ask(0, &["SET", "page", &"x".repeat(10_000)]);

@@ -203,15 +203,24 @@ impl Core {
     /// Gives a connection the pushes that came while its command was running.
     #[inline]
     pub(crate) fn push_behind_reply(&mut self, connection: &mut Connection) {
-        if connection.session.gets_pushes() {
-            self.deliver_here();
-        }
-        if self.pushes.has_any_for_running() {
-            self.give_kept_pushes(connection);
+        if self.collect_pushes(connection) {
+            self.push_unsent(connection);
         }
     }
 
-    /// Gives a connection the pushes that came while it was not in its place.
+    /// Adds the pushes that came while a connection was not in its place to its unsent ones. Returns whether there may have been any.
+    #[inline]
+    fn collect_pushes(&mut self, connection: &mut Connection) -> bool {
+        if connection.session.gets_pushes() {
+            self.deliver_here();
+        }
+        let are_kept = self.pushes.has_any_for_running();
+        if are_kept {
+            self.give_kept_pushes(connection);
+        }
+        are_kept
+    }
+
     #[cold]
     fn give_kept_pushes(&mut self, connection: &mut Connection) {
         let is_far = self.is_far_above_limit();
@@ -223,7 +232,6 @@ impl Core {
             }
         }
         connection.session.shown.add(self.engine.shown_by_push());
-        self.push_unsent(connection);
     }
 
     /// Gives a connection all pushes that it has not got, before its next command runs.
@@ -233,10 +241,11 @@ impl Core {
     }
 
     /// Brings a connection up to date that goes back to its place. What came while its commands were under way leaves in one
-    /// piece with their replies: a client looks at what it has received before it trusts its cache.
+    /// piece with their replies: a client looks at what it has received before it trusts its cache. Without replies, pushes stay
+    /// references (rule 4).
     #[inline]
     pub(crate) fn refill(&mut self, connection: &mut Connection) {
-        self.push_behind_reply(connection);
+        self.collect_pushes(connection);
         if connection.has_replies && !connection.unsent.is_empty() {
             copy_unsent(connection, usize::MAX);
         }
