@@ -11,6 +11,9 @@ use rdb::file::Usage;
 use resp::Limits;
 use std::sync::Arc;
 
+/// Bytes of commands that are parsed together, about. Between two chunks, writes can be held back.
+const CHUNK_BYTES: usize = 256 << 10;
+
 /// Settings of a core.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -102,6 +105,7 @@ impl Settings {
             limits: Limits {
                 max_bulk: config.proto_max_bulk_len() as usize,
                 max_query: config.client_query_buffer_limit() as usize,
+                batch_bytes: CHUNK_BYTES,
                 ..Limits::default()
             },
             free_user: match config.users().default_user().may_do_everything() {

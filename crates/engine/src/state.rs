@@ -111,6 +111,12 @@ impl Engine {
         replace(&mut self.gates.bus, load)
     }
 
+    /// Sets whether new writes wait for the next turn. Returns whether they did.
+    #[inline]
+    pub fn set_turn_full(&mut self, is_full: bool) -> bool {
+        replace(&mut self.gates.turn_is_full, is_full)
+    }
+
     /// Sets whether commands that need memory are refused.
     #[inline]
     pub fn set_out_of_memory(&mut self, is_out: bool) {

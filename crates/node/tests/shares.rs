@@ -87,3 +87,37 @@ fn writes_that_have_piled_up_reach_the_log_in_parts() {
         assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
     }
 }
+
+/// Plays a turn in which the greedy client fills the log with one write, and sends another one, which has to wait.
+fn full_turn(node: &mut Node, other: &[u8]) {
+    let write = command(&["SET".into(), "large".into(), "x".repeat(9 << 20)]);
+    node.turn(0, |core| {
+        core.handle_received(GREEDY, &write);
+        core.handle_received(GREEDY, &write);
+        core.handle_received(OTHER, other);
+    });
+}
+
+#[test]
+fn keys_expire_and_are_flushed_while_every_turn_is_full() {
+    let mut node = Node::new(1);
+    node.cores[0].want_log(true);
+    node.ask(1, &["SET", "brief", "x", "PX", "1"]);
+    node.now_us += 2_000;
+    full_turn(&mut node, b"GET brief\r\nFLUSHDB\r\n");
+    assert_eq!((answered(&node)[0], node.cores[0].keys()), (1, 1));
+    (0..4).for_each(|_| full_turn(&mut node, b""));
+    assert_eq!(node.text(1), "$-1\r\n+OK\r\n");
+}
+
+#[test]
+fn keys_are_evicted_in_a_full_turn() {
+    let mut node =
+        Node::started_with(1, None, &["--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru"]);
+    node.cores[0].want_log(true);
+    (0..95).for_each(|key| drop(node.ask(1, &["SET", &key.to_string(), &"x".repeat(1 << 20)])));
+    let before = node.cores[0].keys();
+    full_turn(&mut node, b"PING\r\n");
+    assert_eq!(answered(&node)[0], 1);
+    assert!(node.cores[0].keys() <= before);
+}

@@ -185,6 +185,9 @@ pub struct Gates {
     pub stuck_somewhere: bool,
     /// Writes wait: the node hands over, or whoever reads the log is behind.
     pub writes_held: bool,
+    /// New writes of clients wait for the next turn, because this one has changed enough. That can be so in every turn, so eviction,
+    /// expiry and commands that have been admitted go on.
+    pub turn_is_full: bool,
     /// Writes to some slots wait: these are about to move.
     pub slots_held: bool,
     /// Sync commit.
@@ -214,6 +217,7 @@ impl Gates {
         busy_script: None,
         stuck_somewhere: false,
         writes_held: false,
+        turn_is_full: false,
         slots_held: false,
         sync: SyncGate::Open,
         indexes: IndexGate::Open,
@@ -230,6 +234,7 @@ impl Gates {
     /// Whether commands wait for the node's disk, its replicas, its bus, its indexes or a hand-over.
     pub fn wait_for_node(&self) -> bool {
         self.writes_held
+            || self.turn_is_full
             || self.slots_held
             || self.sync.lets_wait()
             || self.bus != BusLoad::KeepsUp
@@ -313,7 +318,9 @@ impl Engine {
                 None => return Ok(()),
             },
             Gate::Sync if gates.sync != SyncGate::Open => return self.meet_sync_gate(session, request),
-            Gate::Pause if gates.hold_writes() && self.is_paused(session, request, flags) => {
+            Gate::Pause
+                if (gates.hold_writes() || gates.turn_is_full) && self.is_paused(session, request, flags) =>
+            {
                 return Err(Shut::Paused)
             }
             Gate::Pause if gates.slots_held && self.changes_held_slot(session, request) => {

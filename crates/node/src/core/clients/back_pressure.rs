@@ -77,7 +77,7 @@ impl Core {
     /// When the core wants a turn at the latest, unix milliseconds: to look at clients that are held back, to run what it
     /// has made room for, or because the first wait for a key is over.
     pub fn next_wait_ms(&self) -> Option<u64> {
-        if !self.runnable.is_empty() || self.roles.turn_is_full {
+        if !self.runnable.is_empty() || self.engine.gates().turn_is_full {
             return Some(self.engine.now().unix_ms());
         }
         // A core that applies a change wakes no other.

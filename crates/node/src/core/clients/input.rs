@@ -30,8 +30,6 @@ use std::sync::Arc;
 const CHUNK: usize = 32;
 /// Commands parsed together where there are several cores: a whole pipeline is divided at once.
 const DIVIDED: usize = 128;
-/// Bytes of commands that are parsed together, about. Between two chunks, writes can be held back.
-const CHUNK_BYTES: usize = 256 << 10;
 /// Commands that one connection runs before others have their turn.
 const COMMANDS_A_TURN: usize = 256;
 /// Words of them, about: what a command that brings many elements costs, each by each. So many take up to two
@@ -120,7 +118,6 @@ impl Core {
             self.push_unsent(connection);
         }
         let mut limits = self.engine.settings().limits.clone();
-        limits.batch_bytes = CHUNK_BYTES;
         let mut scratch = std::mem::take(&mut self.scratch);
         if connection.out.is_empty() {
             connection.out.reuse(self.spare.take(connection.last_sent));

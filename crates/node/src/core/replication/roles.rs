@@ -73,8 +73,6 @@ pub(crate) struct Roles {
     /// Writes are held back because the log is not read fast enough: this core's, or that of all cores.
     log_is_long: bool,
     log_is_behind: bool,
-    /// Writes are held back because this turn has reached [`LOG_A_TURN`].
-    pub turn_is_full: bool,
     /// Whether the lease of the bus has run out, or has begun again, since the last turn.
     pub has_new_lease: bool,
     /// This node is a replica that takes writes of its clients.
@@ -199,7 +197,6 @@ impl Core {
             },
             writes_held: self.roles.holds.are_in_force()
                 || self.roles.log_is_long
-                || self.roles.turn_is_full
                 || self.plain.awaits_listeners()
                 || self.engine.facts().routing.as_ref().is_some_and(|map| map.holds_writes)
                 || self.engine.facts().is_bus_stalled()
@@ -261,7 +258,10 @@ impl Core {
         let is_long = self.roles.log_is_behind
             || has_too_many_posted
             || kept > if self.roles.log_is_long { most / 2 } else { most };
-        let was_full = std::mem::take(&mut self.roles.turn_is_full);
+        let was_full = self.engine.set_turn_full(false);
+        if was_full {
+            self.wake(Event::GateOpened);
+        }
         if was_full || is_long != self.roles.log_is_long {
             self.roles.log_is_long = is_long;
             self.set_gates();
@@ -274,9 +274,8 @@ impl Core {
     #[inline]
     pub(crate) fn look_at_open_log(&mut self) {
         let bytes = self.engine.log.open_bytes();
-        if bytes > 0 && !self.roles.turn_is_full && bytes > self.engine.facts().node.scale.of(LOG_A_TURN) {
-            self.roles.turn_is_full = true;
-            self.set_gates();
+        if bytes > 0 && bytes > self.engine.facts().node.scale.of(LOG_A_TURN) {
+            self.engine.set_turn_full(true);
         }
     }
 
