@@ -45,6 +45,8 @@ pub struct Request<'a> {
     pub caller: Caller<'a>,
     /// Where its keys are.
     pub keys: KeysAre,
+    /// Whether it was admitted before, and has since got the locks that it asked for.
+    pub has_locks: bool,
 }
 
 /// The way by which a command comes.
@@ -165,7 +167,7 @@ impl<'a> Request<'a> {
     /// Returns the request of a command that is to run for its client.
     #[inline(always)]
     pub fn of_client((index, row): Row, args: Args<'a>, slot: Option<Slot>, keys: KeysAre) -> Request<'a> {
-        Request { row, index, args, slot, caller: Caller::Client, keys }
+        Request { row, index, args, slot, caller: Caller::Client, keys, has_locks: false }
     }
 
     /// Returns the gates that count for the command, in the order in which they are asked.

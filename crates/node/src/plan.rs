@@ -101,7 +101,8 @@ impl Planner<'_> {
     /// The plan for a client's command that exists and whose arity fits. `slot` is that of its first key.
     #[inline]
     pub fn plan(&self, (index, row): Row, session: &Session, args: Args<'_>, slot: Option<Slot>) -> Plan {
-        let request = |caller| Request { row, index, args, slot, caller, keys: KeysAre::NotSought };
+        let (keys, has_locks) = (KeysAre::NotSought, self.all_held);
+        let request = |caller| Request { row, index, args, slot, caller, keys, has_locks };
         match &session.transaction {
             _ if row.has(Trait::EndsTransaction) => self.plan_exec(session, request(Caller::Exec)),
             Some(_) if !row.has(Trait::NeverQueued) => self.plan_queued(session, request(Caller::Queue)),

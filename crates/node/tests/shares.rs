@@ -1,6 +1,6 @@
 //! What one connection may do in a turn, however much of it the turn has received.
 
-use crate::harness::Node;
+use crate::harness::{key_of, Node};
 use node::{ConnId, Output};
 
 const GREEDY: ConnId = ConnId(0);
@@ -108,6 +108,29 @@ fn keys_expire_and_are_flushed_while_every_turn_is_full() {
     assert_eq!((answered(&node)[0], node.cores[0].keys()), (1, 1));
     (0..4).for_each(|_| full_turn(&mut node, b""));
     assert_eq!(node.text(1), "$-1\r\n+OK\r\n");
+}
+
+#[test]
+fn a_write_to_keys_of_two_cores_runs_while_every_turn_is_full() {
+    let (here, there) = (key_of(0, "key"), key_of(1, "key"));
+    let large = command(&["SET".into(), key_of(0, "large"), "x".repeat(9 << 20)]);
+    for (request, reply) in [
+        (format!("MSETNX {here} 1 {there} 1"), ":1\r\n"),
+        (format!("MULTI\r\nINCR {here}\r\nINCR {there}\r\nEXEC"), "*2\r\n:1\r\n:1\r\n"),
+        (format!("MULTI\r\nINCR {there}\r\nKEYS none\r\nEXEC"), "*2\r\n:1\r\n*0\r\n"),
+        (format!("EVAL \"return redis.call('incr', KEYS[2])\" 2 {here} {there}"), ":1\r\n"),
+        (format!("EVAL \"return redis.call('incr', '{there}')\" 1 {here}"), ":1\r\n"),
+    ] {
+        let mut node = Node::new(2);
+        node.cores.iter_mut().for_each(|core| core.want_log(true));
+        node.receive(2, format!("{request}\r\n").as_bytes());
+        for _ in 0..10 {
+            node.deliver_after(1, |_| {});
+            node.deliver_after(0, |core| (0..2).for_each(|_| core.handle_received(GREEDY, &large)));
+        }
+        let replies = node.text(2);
+        assert!(replies.ends_with(reply), "{request}: {replies}");
+    }
 }
 
 #[test]

@@ -186,7 +186,7 @@ pub struct Gates {
     /// Writes wait: the node hands over, or whoever reads the log is behind.
     pub writes_held: bool,
     /// New writes of clients wait for the next turn, because this one has changed enough. That can be so in every turn, so eviction,
-    /// expiry and commands that have been admitted go on.
+    /// expiry and commands that have been admitted go on. That includes those with locks, which may always come late in a turn.
     pub turn_is_full: bool,
     /// Writes to some slots wait: these are about to move.
     pub slots_held: bool,
@@ -231,7 +231,7 @@ impl Gates {
         self.writes_held || self.pause.until_ms != 0
     }
 
-    /// Whether commands wait for the node's disk, its replicas, its bus, its indexes or a hand-over.
+    /// Whether commands wait for the node's disk, its replicas, its bus, its indexes, a hand-over or the next turn.
     pub fn wait_for_node(&self) -> bool {
         self.writes_held
             || self.turn_is_full
@@ -319,7 +319,8 @@ impl Engine {
             },
             Gate::Sync if gates.sync != SyncGate::Open => return self.meet_sync_gate(session, request),
             Gate::Pause
-                if (gates.hold_writes() || gates.turn_is_full) && self.is_paused(session, request, flags) =>
+                if (gates.hold_writes() || gates.turn_is_full && !request.has_locks)
+                    && self.is_paused(session, request, flags) =>
             {
                 return Err(Shut::Paused)
             }

@@ -55,7 +55,8 @@ impl Engine {
         }
         let keys = if is_here { KeysAre::Here } else { KeysAre::NotSought };
         running.session.asking = running.asks;
-        let request = Request { row, index, args, slot, caller: Caller::Script(&running.rights), keys };
+        let caller = Caller::Script(&running.rights);
+        let request = Request { row, index, args, slot, caller, keys, has_locks: false };
         if let Err(shut) = self.admit(&running.session, request) {
             let Shut::Refused(error) = shut else { unreachable!("no gate lets a script wait") };
             log_denial(&error, client, &self.facts.node, &self.config, self.now);

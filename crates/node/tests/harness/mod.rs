@@ -218,6 +218,18 @@ impl Node {
         true
     }
 
+    /// A turn of a core that gets all its messages only after it has run this input.
+    pub fn deliver_after(&mut self, number: u8, input: impl FnOnce(&mut Core)) {
+        let (own, others) =
+            std::mem::take(&mut self.messages).into_iter().partition(|(_, to, _)| *to == number);
+        self.messages = others;
+        self.turn(number, |core| {
+            input(core);
+            while core.run_runnable() {}
+            own.into_iter().for_each(|(from, _, message)| core.handle_message(from, message));
+        });
+    }
+
     /// Gives the cores their shares and messages until there are none. A core that gets nothing takes no turn.
     pub fn deliver_all(&mut self) {
         loop {

@@ -303,7 +303,8 @@ impl Core {
         has_slots: bool,
     ) -> Result<(), Late> {
         let ((index, row), slot) = (found.row.expect("a piece has a row"), Some(piece.place().slot));
-        let request = Request { row, index, args, slot, caller: Caller::Share, keys: KeysAre::Here };
+        let request =
+            Request { row, index, args, slot, caller: Caller::Share, keys: KeysAre::Here, has_locks: false };
         let plan = match self.calm {
             true => Plan::Run.if_admitted(&self.engine, session, request),
             false => self.plan_numbered(session, request, has_slots),

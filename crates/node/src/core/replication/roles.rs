@@ -262,9 +262,11 @@ impl Core {
         if was_full {
             self.wake(Event::GateOpened);
         }
-        if was_full || is_long != self.roles.log_is_long {
-            self.roles.log_is_long = is_long;
+        let has_changed = std::mem::replace(&mut self.roles.log_is_long, is_long) != is_long;
+        if has_changed {
             self.set_gates();
+        }
+        if was_full || has_changed {
             // Writes that have waited go first. Otherwise new ones could fill every turn.
             self.run_ready();
         }
