@@ -1,8 +1,9 @@
 //! Writes that the control plane holds back wait, in order, and are planned anew when they are let go.
 
-use crate::harness::Node;
+use crate::harness::{key_of, Node};
 use cluster::Cluster;
-use node::{FromControl, HeldBy, ToCluster, ToControl, WritesHeld};
+use node::{Errand, FromControl, HeldBy, ToCluster, ToControl, WritesHeld};
+use resp::OwnedBatch;
 
 /// A cluster of one node, which has all slots.
 fn cluster() -> Cluster {
@@ -87,5 +88,34 @@ fn the_cluster_and_replication_do_not_end_the_hold_of_the_other() {
         assert_eq!(node.exchange(0, "SET a 1\r\n"), "");
         assert_eq!(order(&mut node, FromControl::ReleaseWrites(first)).1, "");
         assert_eq!(order(&mut node, FromControl::ReleaseWrites(last)).1, "+OK\r\n");
+    }
+}
+
+#[test]
+fn a_transaction_of_an_import_waits_for_a_hold_without_its_locks() {
+    let ways = [(0, false), (1, false), (1, true)];
+    for ((second, alone), is_held_by_pause) in ways.into_iter().flat_map(|way| [(way, true), (way, false)]) {
+        let mut node = Node::new(2);
+        let [busy, a, b] = [key_of(0, "busy"), key_of(0, "a"), key_of(second, "b")];
+        if !alone {
+            // A busy key makes a transaction take locks, also for slots of its own core.
+            node.ask(0, &["SET", &busy, "1"]);
+            node.ask(0, &["MIGRATE", "host", "1", &busy, "0", "1000"]);
+            node.take_shipment();
+        }
+        match is_held_by_pause {
+            true => drop(node.ask(1, &["CLIENT", "PAUSE", "99999", "WRITE"])),
+            false => node.tell(|| FromControl::HoldWrites(HeldBy::Cluster, 5)),
+        }
+        let mut commands = OwnedBatch::of(&["INCR", &a]);
+        commands.push(OwnedBatch::of(&["INCR", &b]).args(0));
+        let errand = Errand { commands, atomic: !alone, alone, is_import: true, ..Errand::default() };
+        node.control(0, FromControl::Run(Box::new(errand)));
+        assert_eq!(node.ask(3, &["EXISTS", &a, &b]), ":0\r\n");
+        match is_held_by_pause {
+            true => drop(node.ask(1, &["CLIENT", "UNPAUSE"])),
+            false => node.tell(|| FromControl::ReleaseWrites(HeldBy::Cluster)),
+        }
+        assert_eq!(node.ask(3, &["MGET", &a, &b]), "*2\r\n$1\r\n1\r\n$1\r\n1\r\n");
     }
 }

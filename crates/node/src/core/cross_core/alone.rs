@@ -15,6 +15,7 @@
 //! 1. While the control plane answers, it may want all cores to change their role or their routing, which they do only
 //!    when nothing is locked. Then the cores open, and are closed again for the commands that are left.
 //! 2. No core lends its keys while one of them is busy: the transaction is tried again at the next tick.
+//! 3. Nobody waits at a gate with all keys. Only the commands of an import meet gates then, and no client sees their slots.
 
 use crate::connection::Whereabouts;
 use crate::core::{table, Core};
@@ -284,6 +285,15 @@ impl Core {
                 Some(batch)
             }
         }
+    }
+
+    /// A batch with all keys has met a shut gate (invariant 3). It asks for them again when that opens.
+    pub(crate) fn wait_without_keys(&mut self, mut batch: Box<Batch>) {
+        debug_assert!(batch.session.is_import());
+        batch.transaction.as_mut().expect("it has all keys").has_all_keys = false;
+        self.end_log_transaction(batch.session.id);
+        self.give_all_keys_back();
+        self.park(batch, Wait::In(Queue::Gate));
     }
 
     /// Ends the log's transaction, and passes on the pushes that have waited for that. `by` is the id of its client.

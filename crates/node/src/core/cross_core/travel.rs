@@ -19,7 +19,7 @@ use crate::core::{table, Answer, Core};
 use crate::holdings::{BatchRoom, Rest};
 use crate::message::{Batch, ConnId, Message};
 use crate::plan::Detour;
-use crate::wait::{Event, Wait};
+use crate::wait::{Event, Queue, Wait};
 use commands::table::Trait;
 use commands::{CommandError, Run, RunsAt, Session};
 use resp::{OwnedBatch, Reply};
@@ -103,6 +103,7 @@ impl Core {
         let run =
             || table().find(batch.commands.args(batch.next)).expect("a planned command has a row").1.run;
         match detour {
+            Detour::Wait(Wait::In(Queue::Gate)) if batch.has_all_keys() => self.wait_without_keys(batch),
             Detour::Wait(wait) => self.park(batch, wait),
             Detour::Travel(_) | Detour::Lock if batch.next < batch.mixed.until => {
                 self.borrow_for_mixed(batch)
