@@ -127,6 +127,9 @@ impl LastCopy {
     /// Notes a report of a node that is told to stop. That node may be gone before the next tick.
     pub fn note_other_leaving(&mut self, cx: &View<'_>, key: NodeKey) {
         self.other_left_at = Some(cx.ticks);
+        if let Some(leave) = &mut self.leave {
+            leave.has_company |= cx.nodes[key].owns_slots();
+        }
         if self.left.insert(cx.nodes[key].id) {
             self.began_at = cx.ticks;
         }

@@ -9,6 +9,7 @@ mod failures;
 mod forming;
 mod interrupted_moves;
 mod joining;
+mod last_copy;
 mod late_failovers;
 mod manual_failovers;
 mod messages;
