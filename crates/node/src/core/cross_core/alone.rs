@@ -73,6 +73,11 @@ impl Batch {
         self.transaction.as_ref().is_some_and(|running| running.has_all_keys)
     }
 
+    /// Notes that the batch has to ask for all keys again before its next command.
+    fn lose_all_keys(&mut self) {
+        self.transaction.as_mut().expect("it has all keys").has_all_keys = false;
+    }
+
     /// Whether no command is left to run before the batch goes home. A transaction runs to its end although its client is to be closed.
     pub fn is_over(&self) -> bool {
         self.next >= self.commands.len()
@@ -290,10 +295,15 @@ impl Core {
     /// A batch with all keys has met a shut gate (invariant 3). It asks for them again when that opens.
     pub(crate) fn wait_without_keys(&mut self, mut batch: Box<Batch>) {
         debug_assert!(batch.session.is_import());
-        batch.transaction.as_mut().expect("it has all keys").has_all_keys = false;
-        self.end_log_transaction(batch.session.id);
-        self.give_all_keys_back();
+        batch.lose_all_keys();
+        self.interrupt_transaction(batch.session.id);
         self.park(batch, Wait::In(Queue::Gate));
+    }
+
+    /// Opens the cores in the middle of a transaction. `by` is the id of its client.
+    fn interrupt_transaction(&mut self, by: u64) {
+        self.end_log_transaction(by);
+        self.give_all_keys_back();
     }
 
     /// Ends the log's transaction, and passes on the pushes that have waited for that. `by` is the id of its client.
@@ -356,10 +366,8 @@ impl Core {
             return;
         };
         let Whereabouts::Waiting(batch) = &mut connection.whereabouts else { unreachable!("just seen") };
-        let running = batch.transaction.as_mut().expect("it has all keys");
-        running.has_all_keys = false;
+        batch.lose_all_keys();
         let by = batch.session.id;
-        self.end_log_transaction(by);
-        self.give_all_keys_back();
+        self.interrupt_transaction(by);
     }
 }
