@@ -5,6 +5,8 @@
 //!         '---> follows a loan that is under way and has all its slots --> gathered when that loan ends
 //! ```
 //!
+//! Many loans can become complete in one turn. Those that find the turn's log full keep their slots, and run in the next turns, in their order.
+//!
 //! Not here: lending and running (`core/cross_core/lease.rs`). Pure: no time, no messages.
 
 use crate::locks::Delayed;
@@ -17,6 +19,8 @@ use std::sync::Arc;
 
 /// Batches that one loan serves.
 const SHARED: usize = 64;
+/// Bytes of commands, from which on a loan serves no further batch. All its batches run in one turn.
+const SHARED_BYTES: usize = 1 << 20;
 
 /// The slots and keys that the next commands of a batch need.
 #[derive(Debug)]
@@ -27,6 +31,19 @@ pub struct Wanted {
     pub changed: Vec<ChangedKey>,
     /// The first command that is not covered.
     pub until: usize,
+    /// The size of the covered commands.
+    pub bytes: usize,
+}
+
+impl Wanted {
+    /// What the commands of a batch in front of `until` want. `slots` may have any order, and repetitions.
+    pub fn new(batch: &Batch, until: usize, mut slots: Vec<(u8, Slot)>, changed: Vec<ChangedKey>) -> Wanted {
+        slots.sort_unstable();
+        slots.dedup();
+        let queued = batch.session.transaction.as_ref().map_or(0, |transaction| transaction.memory());
+        let bytes = queued + (batch.next..until).map(|i| batch.commands.args(i).sent_len()).sum::<usize>();
+        Wanted { slots, changed, until, bytes }
+    }
 }
 
 /// A loan with what the homes have answered.
@@ -61,13 +78,18 @@ pub struct Loans {
     /// Batches for which slots are to be borrowed at the end of this turn.
     gathered: VecDeque<(Box<Batch>, Wanted)>,
     borrowed: BTreeMap<u64, Borrowed>,
+    /// The loans that all homes have answered, and that have not run yet.
+    complete: VecDeque<Borrowed>,
     takers: HashMap<u64, Taker>,
 }
 
 impl Loans {
     /// Whether nobody borrows slots of several cores.
     pub fn are_over(&self) -> bool {
-        self.borrowed.is_empty() && self.takers.is_empty() && self.gathered.is_empty()
+        self.borrowed.is_empty()
+            && self.complete.is_empty()
+            && self.takers.is_empty()
+            && self.gathered.is_empty()
     }
 
     /// Whether batches wait for a loan that has not been asked for.
@@ -89,14 +111,19 @@ impl Loans {
 
     /// Takes as many of the gathered batches as one loan serves.
     pub fn take_gathered(&mut self) -> Vec<(Box<Batch>, Wanted)> {
-        self.gathered.drain(..self.gathered.len().min(SHARED)).collect()
+        let (mut count, mut bytes) = (0, 0);
+        while count < self.gathered.len().min(SHARED) && bytes < SHARED_BYTES {
+            bytes += self.gathered[count].1.bytes;
+            count += 1;
+        }
+        self.gathered.drain(..count).collect()
     }
 
     /// Begins a loan of all slots that these batches want. Each of its homes has to be asked.
     pub fn begin(&mut self, id: u64, runner: u8, wanting: Vec<(Box<Batch>, Wanted)>) -> Arc<Loan> {
         let mut loan = Loan { id, runner, slots: Vec::new(), changed: Vec::new() };
         let mut batches = Vec::with_capacity(wanting.len());
-        for (batch, Wanted { slots, changed, until }) in wanting {
+        for (batch, Wanted { slots, changed, until, .. }) in wanting {
             loan.slots.extend(slots);
             loan.changed.extend(changed);
             batches.push((batch, until));
@@ -118,8 +145,8 @@ impl Loans {
         loan
     }
 
-    /// A home has lent its slots, or refuses. Returns the loan when all its homes have answered.
-    pub fn handle_lent(&mut self, home: u8, lent: Lent) -> Option<Borrowed> {
+    /// A home has lent its slots, or refuses.
+    pub fn handle_lent(&mut self, home: u8, lent: Lent) {
         let borrowed = self.borrowed.get_mut(&lent.loan).expect("it waits for this");
         borrowed.missing -= 1;
         borrowed.lent.extend(lent.slots);
@@ -127,11 +154,15 @@ impl Loans {
             true => borrowed.refused = Some(home),
             false => borrowed.has_own |= home == borrowed.loan.runner,
         }
-        if borrowed.missing > 0 {
-            return None;
+        if borrowed.missing == 0 {
+            self.gathered.extend(borrowed.followers.drain(..));
+            self.complete.extend(self.borrowed.remove(&lent.loan));
         }
-        self.gathered.extend(borrowed.followers.drain(..));
-        self.borrowed.remove(&lent.loan)
+    }
+
+    /// Takes the oldest loan that all its homes have answered.
+    pub fn pop_complete(&mut self) -> Option<Borrowed> {
+        self.complete.pop_front()
     }
 
     /// Remembers who waits for several slots of this core under this name.

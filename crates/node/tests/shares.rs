@@ -1,6 +1,6 @@
 //! What one connection may do in a turn, however much of it the turn has received.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{key_among, key_of, Node};
 use node::{ConnId, Output};
 
 const GREEDY: ConnId = ConnId(0);
@@ -86,6 +86,47 @@ fn writes_that_have_piled_up_reach_the_log_in_parts() {
         assert_eq!(lengths.iter().sum::<usize>(), usize::from(clients) * writes.len());
         assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
     }
+}
+
+#[test]
+fn writes_to_keys_of_two_cores_that_have_piled_up_reach_the_log_in_parts_and_in_order() {
+    let (large, count) = (key_of(0, "large"), key_of(1, "count"));
+    let set = command(&["SET".into(), large.clone(), "x".repeat(1 << 20)]);
+    let transaction = [b"MULTI\r\n", &set[..], format!("INCR {count}\r\nEXEC\r\n").as_bytes()].concat();
+    let body = "redis.call('set', KEYS[1], ARGV[1]) return redis.call('incr', KEYS[2])";
+    let script = command(&["EVAL".into(), body.into(), "2".into(), large, count, "x".repeat(1 << 20)]);
+    for request in [transaction, script] {
+        let mut node = Node::new(2);
+        node.cores.iter_mut().for_each(|core| core.want_log(true));
+        node.ask(1, &["CLIENT", "PAUSE", "99999", "WRITE"]);
+        let clients: Vec<u8> = (0..30).map(|_| node.connect(0)).collect();
+        clients.iter().for_each(|&client| node.send_bytes(client, &request));
+        node.ask(1, &["CLIENT", "UNPAUSE"]);
+        node.settle();
+        for (place, &client) in clients.iter().enumerate() {
+            let replies = node.text(client);
+            assert!(replies.ends_with(&format!(":{}\r\n", place + 1)), "client {client}: {replies}");
+        }
+        let lengths: Vec<usize> = node.log.iter().map(|sealed| sealed.bytes.len()).collect();
+        assert!(lengths.iter().sum::<usize>() > clients.len() << 20, "{lengths:?}");
+        assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
+    }
+}
+
+#[test]
+fn a_large_write_that_waits_for_a_busy_core_delays_no_transaction_on_other_cores() {
+    let mut node = Node::new(4);
+    node.cores.iter_mut().for_each(|core| core.want_log(true));
+    let [here, first, second, busy] = [0, 1, 2, 3].map(|core| key_among(4, core, "key"));
+    node.receive(0, &command(&["MSETNX".into(), busy, "x".repeat(9 << 20), here, "x".into()]));
+    node.receive(4, format!("MULTI\r\nINCR {first}\r\nINCR {second}\r\nEXEC\r\n").as_bytes());
+    for _ in 0..10 {
+        (0..3).for_each(|core| node.deliver_after(core, |_| {}));
+    }
+    assert_eq!(node.text(0), "");
+    assert!(node.text(4).ends_with("*2\r\n:1\r\n:1\r\n"));
+    node.settle();
+    assert_eq!(node.text(0), ":1\r\n");
 }
 
 /// Plays a turn in which the greedy client fills the log with one write, and sends another one, which has to wait.

@@ -24,8 +24,14 @@ pub fn brief(replies: &[u8]) -> String {
 
 /// Returns a key that is at home on this core of two. Its name begins with `name`.
 pub fn key_of(core: u8, name: &str) -> String {
+    key_among(2, core, name)
+}
+
+/// As [`key_of`], for a node with so many cores.
+pub fn key_among(cores: u8, core: u8, name: &str) -> String {
+    assert!(core < cores);
     let mut names = (0..).map(|number| format!("{name}{number}"));
-    names.find(|name| slot::home_of(slot::slot_of(name.as_bytes()), 2) == core).expect("there is one")
+    names.find(|name| slot::home_of(slot::slot_of(name.as_bytes()), cores) == core).expect("there is one")
 }
 
 struct NoFiles;
@@ -115,16 +121,23 @@ impl Node {
             reads: true,
             moved: (0, 0),
             messages: VecDeque::new(),
-            clients: (0..2 * cores).map(|client| client % cores).collect(),
+            clients: Vec::new(),
             following: Following::new(cores),
         };
         for client in 0..2 * cores {
-            let address: Arc<str> = Arc::from("test:1");
-            node.turn(client % cores, |core| {
-                core.handle_accepted(ConnId(client.into()), Arc::clone(&address), address, true, None)
-            });
+            node.connect(client % cores);
         }
         node
+    }
+
+    /// Gives a core one more client, and returns it.
+    pub fn connect(&mut self, core: u8) -> u8 {
+        let (client, address) = (self.clients.len() as u8, Arc::<str>::from("test:1"));
+        self.clients.push(core);
+        self.turn(core, |core| {
+            core.handle_accepted(ConnId(client.into()), Arc::clone(&address), address, true, None)
+        });
+        client
     }
 
     /// Gives one core a new configuration.
@@ -224,8 +237,7 @@ impl Node {
             std::mem::take(&mut self.messages).into_iter().partition(|(_, to, _)| *to == number);
         self.messages = others;
         self.turn(number, |core| {
-            input(core);
-            while core.run_runnable() {}
+            run_whole(core, input);
             own.into_iter().for_each(|(from, _, message)| core.handle_message(from, message));
         });
     }
@@ -355,10 +367,7 @@ impl Node {
 
     /// A turn in which the core runs all input of its clients, however long that is.
     fn whole_turn(&mut self, core: u8, input: impl FnOnce(&mut Core)) {
-        self.turn(core, |core| {
-            input(core);
-            while core.run_runnable() {}
-        });
+        self.turn(core, |core| run_whole(core, input));
     }
 
     /// Tells a core how much memory the others use.
@@ -426,4 +435,10 @@ impl Node {
         }
         more
     }
+}
+
+/// Gives a core an input, and runs all commands that it has received, whatever share of a turn they take.
+fn run_whole(core: &mut Core, input: impl FnOnce(&mut Core)) {
+    input(core);
+    while core.run_runnable() {}
 }

@@ -59,9 +59,8 @@ impl Core {
                 want_keys(None, row, args, &mut |slot| slots.push((self.homes.of(slot), slot)), &mut changed);
             }
         }
-        slots.sort_unstable();
-        slots.dedup();
-        self.ask_for(batch, Wanted { slots, changed, until });
+        let wanted = Wanted::new(&batch, until, slots, changed);
+        self.ask_for(batch, wanted);
     }
 
     fn ask_for(&mut self, batch: Box<Batch>, wanted: Wanted) {
@@ -157,9 +156,7 @@ impl Core {
         if let Some(reach) = &batch.reach {
             slots.extend(reach.iter().map(|slot| (self.homes.of(slot), slot)));
         }
-        slots.sort_unstable();
-        slots.dedup();
-        Wanted { slots, changed, until }
+        Wanted::new(batch, until, slots, changed)
     }
 
     /// Whether an atomic batch needs locks: its slots are on several cores, or one that is here is taken.
@@ -275,7 +272,24 @@ impl Core {
     pub(crate) fn borrow(&mut self, home: u8, lent: Lent) {
         // Otherwise changes of the slots could go with this core's part of an older entry.
         self.engine.log.raise(lent.highest);
-        let Some(borrowed) = self.loans.handle_lent(home, lent) else { return };
+        self.loans.handle_lent(home, lent);
+        self.end_next_loan();
+    }
+
+    /// Ends the loans that have found the last turn full, until this one is full, too.
+    pub(crate) fn end_waiting_loans(&mut self) {
+        while self.end_next_loan() {
+            self.wake_waiters();
+        }
+    }
+
+    /// Runs the oldest loan that all its homes have answered, or gives it up. Returns false if there is none, or the turn is full.
+    fn end_next_loan(&mut self) -> bool {
+        self.look_at_open_log();
+        if self.engine.gates().turn_is_full {
+            return false;
+        }
+        let Some(borrowed) = self.loans.pop_complete() else { return false };
         // In the middle of a script, changes would be logged as the script's, and be dropped if that is undone.
         match borrowed.refused.or(self.engine.has_script().then_some(self.id)) {
             None => self.run_borrowed(borrowed),
@@ -290,6 +304,7 @@ impl Core {
                 }
             }
         }
+        true
     }
 
     /// All slots are here: runs the covered commands, and gives the slots back.
