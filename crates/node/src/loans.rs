@@ -80,6 +80,8 @@ pub struct Loans {
     borrowed: BTreeMap<u64, Borrowed>,
     /// The loans that all homes have answered, and that have not run yet.
     complete: VecDeque<Borrowed>,
+    /// Whether those went before other writes when that was last asked.
+    had_precedence: bool,
     takers: HashMap<u64, Taker>,
 }
 
@@ -158,6 +160,12 @@ impl Loans {
             self.gathered.extend(borrowed.followers.drain(..));
             self.complete.extend(self.borrowed.remove(&lent.loan));
         }
+    }
+
+    /// Returns whether the loans that wait go before the other writes that wait. They do so every other time.
+    pub fn poll_precedence(&mut self) -> bool {
+        self.had_precedence = !self.had_precedence && !self.complete.is_empty();
+        self.had_precedence
     }
 
     /// Takes the oldest loan that all its homes have answered.

@@ -114,6 +114,49 @@ fn writes_to_keys_of_two_cores_that_have_piled_up_reach_the_log_in_parts_and_in_
 }
 
 #[test]
+fn scripts_on_two_cores_that_write_more_than_they_send_reach_the_log_in_parts() {
+    let mut node = Node::new(2);
+    node.cores.iter_mut().for_each(|core| core.want_log(true));
+    let (here, there) = (key_of(0, "key"), key_of(1, "key"));
+    node.send_bytes(0, &command(&["SET".into(), here.clone(), "x".repeat(1 << 20)]));
+    let body = "redis.call('set', KEYS[2], redis.call('get', KEYS[1])) return 1";
+    node.send_bytes(0, &command(&["EVAL".into(), body.into(), "2".into(), here, there]).repeat(30));
+    while node.step() || node.cores.iter().any(|core| core.next_wait_ms().is_some()) {}
+    assert_eq!(node.text(0), format!("+OK\r\n{}", ":1\r\n".repeat(30)));
+    let lengths: Vec<usize> = node.log.iter().map(|sealed| sealed.bytes.len()).collect();
+    assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
+}
+
+#[test]
+fn a_plain_write_runs_while_loans_fill_every_turn() {
+    let mut node = Node::new(2);
+    node.cores.iter_mut().for_each(|core| core.want_log(true));
+    // A read passes a full turn, and its loan covers the write behind it.
+    let greedy = [0, 1, 2, 3].map(|number| {
+        let [none, here, there] = [0, 0, 1].map(|core| key_of(core, &format!("{number}-")));
+        let read = format!("SINTER {{{none}}}set {{{there}}}set\r\n");
+        let body = "redis.call('set', KEYS[1], ARGV[1]) return 1";
+        let write = command(&["EVAL".into(), body.into(), "2".into(), here, there, "x".repeat(9 << 20)]);
+        (node.connect(0), [read.as_bytes(), &write].concat())
+    });
+    greedy.iter().for_each(|(client, request)| node.receive(*client, request));
+    for round in 0..12 {
+        let answered: Vec<_> =
+            greedy.iter().filter(|(client, _)| node.text(*client).ends_with(":1\r\n")).collect();
+        node.deliver_after(1, |_| {});
+        node.deliver_after(0, |core| {
+            answered
+                .iter()
+                .for_each(|(client, request)| core.handle_received(ConnId((*client).into()), request));
+            if round == 4 {
+                core.handle_received(ConnId(2), format!("INCR {}\r\n", key_of(0, "plain")).as_bytes());
+            }
+        });
+    }
+    assert_eq!(node.text(2), ":1\r\n");
+}
+
+#[test]
 fn a_large_write_that_waits_for_a_busy_core_delays_no_transaction_on_other_cores() {
     let mut node = Node::new(4);
     node.cores.iter_mut().for_each(|core| core.want_log(true));

@@ -276,17 +276,21 @@ impl Core {
         self.end_next_loan();
     }
 
-    /// Ends the loans that have found the last turn full, until this one is full, too.
-    pub(crate) fn end_waiting_loans(&mut self) {
+    /// Runs the loans and the writes that have found the last turn full, until this one is full, too. Either kind could fill
+    /// every turn, so they take turns in going first.
+    pub(crate) fn run_what_has_waited(&mut self) {
+        if !self.loans.poll_precedence() {
+            self.run_ready();
+        }
         while self.end_next_loan() {
             self.wake_waiters();
         }
+        self.run_ready();
     }
 
     /// Runs the oldest loan that all its homes have answered, or gives it up. Returns false if there is none, or the turn is full.
     fn end_next_loan(&mut self) -> bool {
-        self.look_at_open_log();
-        if self.engine.gates().turn_is_full {
+        if self.is_turn_full() {
             return false;
         }
         let Some(borrowed) = self.loans.pop_complete() else { return false };
@@ -305,6 +309,11 @@ impl Core {
             }
         }
         true
+    }
+
+    fn is_turn_full(&mut self) -> bool {
+        self.look_at_open_log();
+        self.engine.gates().turn_is_full
     }
 
     /// All slots are here: runs the covered commands, and gives the slots back.
@@ -342,7 +351,8 @@ impl Core {
         }
     }
 
-    /// Runs the commands of a batch that a loan covers. Returns what has become of the last one.
+    /// Runs the commands of a batch that a loan covers. Returns what has become of the last one. In a full turn, only the
+    /// first one runs.
     fn run_covered(&mut self, batch: &mut Batch, until: usize, loan: &Loan) -> Step {
         while batch.next < until
             && !batch.session.close
@@ -354,7 +364,8 @@ impl Core {
                 // The script is undone. At the home of its keys it may take long without stopping the other cores.
                 (batch.transaction, batch.session.in_exec) = (None, false);
             }
-            if !matches!(step, Step::Answered) || self.engine.keyspace.has_touched() && !batch.atomic {
+            let is_interrupted = !batch.atomic && (self.engine.keyspace.has_touched() || self.is_turn_full());
+            if !matches!(step, Step::Answered) || is_interrupted {
                 return step;
             }
         }

@@ -268,8 +268,7 @@ impl Core {
         }
         if was_full || has_changed {
             // Writes that have waited go first. Otherwise new ones could fill every turn.
-            self.end_waiting_loans();
-            self.run_ready();
+            self.run_what_has_waited();
         }
     }
 
