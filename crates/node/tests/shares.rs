@@ -68,6 +68,24 @@ fn short_commands_are_counted_themselves() {
     assert_eq!((answered(&node)[0], is_paused(&node)), (10_000, false));
 }
 
+/// As `Node::settle`, with the turns that a core asks for after a full one.
+fn play_due_turns(node: &mut Node) {
+    while node.step()
+        || node.cores.iter().any(|core| core.next_wait_ms().is_some_and(|ms| ms <= node.now_us / 1000))
+    {}
+}
+
+/// Returns how many bytes each turn has logged.
+fn logged(node: &Node) -> impl Iterator<Item = usize> + '_ {
+    node.log.iter().map(|sealed| sealed.bytes.len())
+}
+
+#[track_caller]
+fn assert_logged_in_parts(node: &Node) {
+    let lengths: Vec<usize> = logged(node).collect();
+    assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
+}
+
 #[test]
 fn writes_that_have_piled_up_reach_the_log_in_parts() {
     for (clients, each, size) in [(1, 40, 1 << 20), (3, 100, 128 << 10), (3, 1, 9 << 20)] {
@@ -77,14 +95,10 @@ fn writes_that_have_piled_up_reach_the_log_in_parts() {
         let writes = command(&["SET".into(), "key".into(), "x".repeat(size)]).repeat(each);
         (0..clients).for_each(|client| node.send_bytes(client, &writes));
         node.ask(3, &["CLIENT", "UNPAUSE"]);
-        while node.step()
-            || node.cores.iter().any(|core| core.next_wait_ms().is_some_and(|ms| ms <= node.now_us / 1000))
-        {
-        }
+        play_due_turns(&mut node);
         (0..clients).for_each(|client| assert_eq!(node.text(client), "+OK\r\n".repeat(each)));
-        let lengths: Vec<usize> = node.log.iter().map(|sealed| sealed.bytes.len()).collect();
-        assert_eq!(lengths.iter().sum::<usize>(), usize::from(clients) * writes.len());
-        assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
+        assert_logged_in_parts(&node);
+        assert_eq!(logged(&node).sum::<usize>(), usize::from(clients) * writes.len());
     }
 }
 
@@ -107,9 +121,8 @@ fn writes_to_keys_of_two_cores_that_have_piled_up_reach_the_log_in_parts_and_in_
             let replies = node.text(client);
             assert!(replies.ends_with(&format!(":{}\r\n", place + 1)), "client {client}: {replies}");
         }
-        let lengths: Vec<usize> = node.log.iter().map(|sealed| sealed.bytes.len()).collect();
-        assert!(lengths.iter().sum::<usize>() > clients.len() << 20, "{lengths:?}");
-        assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
+        assert_logged_in_parts(&node);
+        assert!(logged(&node).sum::<usize>() > clients.len() << 20);
     }
 }
 
@@ -121,10 +134,9 @@ fn scripts_on_two_cores_that_write_more_than_they_send_reach_the_log_in_parts() 
     node.send_bytes(0, &command(&["SET".into(), here.clone(), "x".repeat(1 << 20)]));
     let body = "redis.call('set', KEYS[2], redis.call('get', KEYS[1])) return 1";
     node.send_bytes(0, &command(&["EVAL".into(), body.into(), "2".into(), here, there]).repeat(30));
-    while node.step() || node.cores.iter().any(|core| core.next_wait_ms().is_some()) {}
+    play_due_turns(&mut node);
     assert_eq!(node.text(0), format!("+OK\r\n{}", ":1\r\n".repeat(30)));
-    let lengths: Vec<usize> = node.log.iter().map(|sealed| sealed.bytes.len()).collect();
-    assert!(lengths.iter().all(|&length| length < 10 << 20), "{lengths:?}");
+    assert_logged_in_parts(&node);
 }
 
 #[test]
