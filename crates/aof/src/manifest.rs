@@ -170,7 +170,7 @@ impl Manifest {
         if !line.ends_with(b"\n") || line.len() > LONGEST_LINE {
             return Err(Reason::LongLine);
         }
-        let words = arguments::split(line).filter(|_| !line.contains(&0)).ok_or(Reason::Format)?;
+        let words = self.words_of(line).filter(|_| !line.contains(&0)).ok_or(Reason::Format)?;
         if words.len() < 6 || words.len() % 2 != 0 {
             return Err(Reason::Format);
         }
@@ -189,6 +189,22 @@ impl Manifest {
             return Err(Reason::Format);
         };
         self.add(File { name, sequence }, *kind)
+    }
+
+    /// Splits a line. Redis and Ringslot 0.8 write a name with an apostrophe without quotes, and cannot read it back. So a name that
+    /// begins with such an `appendfilename`, byte for byte, is taken as it stands.
+    fn words_of(&self, line: &[u8]) -> Option<Vec<Vec<u8>>> {
+        let mut parts = line.splitn(3, |&byte| byte == b' ');
+        match (parts.next(), parts.next(), parts.next()) {
+            (Some(key @ b"file"), Some(name), Some(rest))
+                if self.prefix.contains(&b'\'')
+                    && name.starts_with(&self.prefix)
+                    && !name.contains(&b'"') =>
+            {
+                Some([vec![key.to_vec(), name.to_vec()], arguments::split(rest)?].concat())
+            }
+            _ => arguments::split(line),
+        }
     }
 
     fn add(&mut self, file: File, kind: u8) -> Result<(), Reason> {
@@ -218,7 +234,7 @@ impl Manifest {
         for (files, kind) in kinds {
             for File { name, sequence } in files {
                 text.extend_from_slice(b"file ");
-                if name.iter().all(|&byte| byte.is_ascii_graphic() && byte != b'"' && byte != b'\\') {
+                if name.iter().all(|&byte| byte.is_ascii_graphic() && !b"\"'\\".contains(&byte)) {
                     text.extend_from_slice(name);
                 } else {
                     text.extend_from_slice(&arguments::quote(name));

@@ -271,6 +271,17 @@ fn redis_loads_our_files(peer: &Program) {
 }
 
 #[test]
+fn an_aof_with_an_apostrophe_in_its_name_is_loaded_also_from_a_manifest_without_quotes() {
+    let server = with_journal(1, "everysec").with("appendfilename", "it's.aof").start();
+    server.client().call(&["SET", "key", "kept"]).ok();
+    let stopped = server.crash().start_again().crash();
+    let manifest = stopped.dir().join(JOURNAL).join("it's.aof.manifest");
+    let unquoted = fs::read_to_string(&manifest).expect("a manifest").replace('"', "");
+    fs::write(&manifest, unquoted).expect("our own directory");
+    assert_eq!(stopped.start_again().client().call(&["GET", "key"]).text(), "kept");
+}
+
+#[test]
 fn a_torn_tail_is_cut_off() {
     let server = with_journal(2, "always").start();
     let mut client = server.client();

@@ -73,6 +73,21 @@ fn names_are_quoted_where_it_is_needed() {
 }
 
 #[test]
+fn names_with_apostrophes_are_read_with_quotes_and_without() {
+    for prefix in ["it's.aof", "a'b'", "'a'", "'"] {
+        let unquoted = format!("file {prefix} seq 1 type b\nfile {prefix}.1.incr.aof seq 1 type i\n");
+        let manifest = Manifest::parse(prefix.as_bytes(), unquoted.as_bytes()).expect(prefix);
+        let names: Vec<_> = manifest.files().map(|file| String::from_utf8_lossy(&file.name)).collect();
+        assert_eq!(names, [prefix, &format!("{prefix}.1.incr.aof")]);
+        let quoted = format!("file \"{prefix}\" seq 1 type b\nfile \"{prefix}.1.incr.aof\" seq 1 type i\n");
+        assert_eq!(text(&manifest), quoted);
+        assert_eq!(Manifest::parse(prefix.as_bytes(), quoted.as_bytes()).as_ref(), Ok(&manifest));
+    }
+    let by_hand = Manifest::parse(b"it's.aof", b"file 'a b' seq 1 type b\n").unwrap();
+    assert_eq!(by_hand.base().unwrap().name, b"a b");
+}
+
+#[test]
 fn what_newer_versions_say_is_passed_over() {
     let text = "# made by hand\n SEQ 1 type incr file a startoffset 12 endoffset 90\t\r\n#end";
     let manifest = Manifest::parse(PREFIX, text.as_bytes()).unwrap();
