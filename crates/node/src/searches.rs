@@ -64,8 +64,6 @@ pub(crate) enum Action {
     Resume(Box<Batch>),
     /// To let MIGRATE delete its keys (rule 4).
     ReleaseKeys,
-    /// To wake the parked cores, because a query or an index takes long.
-    WakeCores,
 }
 
 /// The queries and jobs of a core.
@@ -151,6 +149,12 @@ impl Searches {
         self.jobs.take(jobs);
     }
 
+    /// Returns whether a query or the building of indexes takes so long that it is worth all cores.
+    #[inline]
+    pub fn has_long_work(&self, engine: &Engine) -> bool {
+        self.jobs.has_long_work(engine)
+    }
+
     /// Indexes what has changed, and does a step for queries. Returns whether there is more to do at once.
     pub fn step(&mut self, engine: &mut Engine, locks: &mut Locks, homes: &Homes) -> bool {
         self.jobs.give_up(engine);
@@ -161,7 +165,6 @@ impl Searches {
             self.go_on(Next::Step, running, engine, homes);
         }
         let mut has_more = self.jobs.step(engine, locks);
-        self.actions.extend(self.jobs.take_long().then_some(Action::WakeCores));
         self.actions.extend(self.jobs.end_wait_of_keys().then_some(Action::ReleaseKeys));
         while let Some((wave, answer)) = self.jobs.poll_answer() {
             let answered = Answered { wave: wave.number, answer, highest: 0 };

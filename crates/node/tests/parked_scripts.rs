@@ -71,6 +71,17 @@ fn a_script_that_begins_again_writes_and_publishes_once() {
 }
 
 #[test]
+fn the_cores_park_again_soon_after_a_long_script() {
+    let (mut node, key) = (parked(), key_of(1, "key"));
+    for call in 1..=3 {
+        assert_eq!(run(&mut node, &["EVAL", WRITES_FIRST, "1", &key, LONG]), (format!(":{call}"), 2));
+        node.pass_ms(50);
+        node.settle();
+        assert_eq!(node.cores[0].active_cores(), 1);
+    }
+}
+
+#[test]
 fn a_script_that_was_always_short_records_its_changes_again_after_a_long_call() {
     let (mut node, key) = (parked(), key_of(1, "key"));
     for call in 1..=200 {

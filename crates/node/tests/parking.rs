@@ -133,18 +133,6 @@ fn a_slice_with_a_busy_key_moves_later() {
 }
 
 #[test]
-fn cores_that_were_woken_for_some_work_park_again() {
-    let mut node = with_keys(3);
-    change(&mut node, 1);
-    node.turn(2, Core::want_all_cores);
-    node.settle();
-    assert!(!node.cores.iter().any(Core::is_parked));
-    node.pass_ms(1_100);
-    node.settle();
-    assert_eq!(keys(&node), [200, 0, 0]);
-}
-
-#[test]
 fn info_counts_parked_cores_without_waking_them() {
     let mut node = Node::new(2);
     node.run(1, &[b"GET", key_of(1, "key").as_bytes()]);

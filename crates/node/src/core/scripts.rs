@@ -87,19 +87,12 @@ impl Core {
         }
         let is_killed = self.engine.kill_script_if_asked();
         if !is_killed && self.script_should_wake_cores() && self.engine.roll_back_for_waking() {
-            self.want_all_cores();
             // Caches may have to hear of changes that were undone.
             self.pass_on(batch.session.id);
             batch.work = Some(Box::new(Work::AtOnce));
             self.park(batch, Wait::In(Queue::Cores));
             self.open_after_script();
             return true;
-        }
-        if self.active_cores() == self.cores
-            && self.engine.has_long_script()
-            && self.engine.script_spares_other_cores()
-        {
-            self.want_all_cores();
         }
         self.look_at_time_of_script();
         batch.work = None;

@@ -55,7 +55,6 @@ impl Core {
                 }
                 Action::Resume(batch) => self.departures.push_back(batch),
                 Action::ReleaseKeys => self.wake(Event::GateOpened),
-                Action::WakeCores => self.want_all_cores(),
             }
         }
         has_acted

@@ -5,13 +5,12 @@
 //!                                            '--a core is late, or the control plane has news--> idle, after a rest
 //! ```
 
+use super::long_work::LongWork;
 use super::{Instruction, Period, Progress};
 use canary::{is_planted, Bug};
 use slot::{ones, Homes};
 use std::collections::VecDeque;
 
-/// For how long all cores stay active after one of them has asked for that.
-const ALL_CORES_MS: u64 = 1_000;
 /// For how long the cores may prepare. Commands for several cores wait meanwhile.
 const PATIENCE_MS: u64 = 100;
 /// The rest after a change that has failed, whole or in part. It doubles with each further failure.
@@ -41,7 +40,7 @@ pub struct Coordinator {
     homes: Homes,
     active: u8,
     wanted: u8,
-    all_are_wanted: Period,
+    long_work: LongWork,
     stage: Stage,
     /// The number of active cores at which the last change has aimed, and when that change began.
     target: u8,
@@ -62,7 +61,7 @@ impl Coordinator {
             homes: Homes::new(cores),
             active: cores,
             wanted: cores,
-            all_are_wanted: Period::default(),
+            long_work: LongWork::default(),
             stage: Stage::Idle,
             target: cores,
             began_ms: 0,
@@ -98,8 +97,13 @@ impl Coordinator {
     /// Takes a message of a core.
     pub fn handle_progress(&mut self, from: u8, progress: Progress, now_ms: u64) {
         match (progress, self.stage) {
-            (Progress::WantsAll, _) => {
-                self.all_are_wanted = Period { since_ms: now_ms, length_ms: ALL_CORES_MS }
+            (Progress::WantsAll(has_work), stage) => {
+                self.long_work.set(from, has_work, now_ms);
+                if has_work && self.active == self.cores && matches!(stage, Stage::Preparing { .. }) {
+                    // The cores would wait for that work to end, only to stay as they are.
+                    self.target = self.cores;
+                    self.end(now_ms);
+                }
             }
             (Progress::Prepared(digest), _) => self.handle_prepared(from, digest, now_ms),
             (Progress::DelaysControl, Stage::Preparing { .. }) => self.end(now_ms),
@@ -129,7 +133,7 @@ impl Coordinator {
     }
 
     fn needed(&self, now_ms: u64, is_loading: bool) -> u8 {
-        if is_loading || !self.all_are_wanted.is_over(now_ms) {
+        if is_loading || self.long_work.wants_all(now_ms) {
             return self.cores;
         }
         self.wanted

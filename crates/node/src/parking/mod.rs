@@ -15,10 +15,12 @@
 //!    So slices move only if all cores have handled the same ones, and a prepared core keeps further ones until it resumes.
 //! 3. A slice with a locked slot or a busy key stays where it is, and a later change moves it.
 //! 4. A change is called off if a core takes too long to prepare. Nothing has moved then.
+//! 5. All cores are active during long work, and as long again afterwards (`long_work.rs`).
 //!
 //! Not here: how many cores are wanted (`server`); what moves with a slice (`core/cross_core/parking.rs`). Pure: no clock, no I/O.
 
 mod coordinator;
+mod long_work;
 mod participant;
 
 pub use coordinator::Coordinator;
@@ -50,8 +52,8 @@ pub enum Instruction {
 /// A message from a core to the coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The core has work that is to be spread over all cores.
-    WantsAll,
+    /// The core has long work for which all cores are to be active, or has none any more.
+    WantsAll(bool),
     /// The answer to [`Instruction::Prepare`], with the digest of rule 2.
     Prepared(u64),
     /// A message of the control plane waits at the core for the end of the change.

@@ -9,8 +9,6 @@ use crate::control::FromControl;
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// How often a core repeats that it wants all cores, while it does.
-const REPEAT_MS: u64 = 100;
 /// For how long commands wait for all cores to wake. Then they run on the cores that there are.
 const PATIENCE_MS: u64 = 1_000;
 
@@ -33,8 +31,8 @@ pub struct Participant {
     /// The number of active cores for which slices are still to be given away.
     to_give: Option<u8>,
     arrived: Vec<MovingSlices>,
-    /// Begins when the core tells the coordinator that it wants all cores.
-    has_asked: Period,
+    /// What the core has last told the coordinator of its long work.
+    wants_all: bool,
     /// Begins when commands are found to wait for all cores.
     patience: Option<Period>,
     progress: VecDeque<Progress>,
@@ -60,6 +58,12 @@ impl Participant {
     /// Returns whether the coordinator waits for [`Participant::handle_prepared`].
     pub fn is_preparing(&self) -> bool {
         self.stage == Stage::Preparing
+    }
+
+    /// Returns whether the core has asked for all cores, and has not taken that back.
+    #[inline]
+    pub fn wants_all(&self) -> bool {
+        self.wants_all
     }
 
     /// Returns whether slices are to be given away or taken in.
@@ -131,11 +135,10 @@ impl Participant {
         are_waiting && self.patience.is_none()
     }
 
-    /// Asks the coordinator for all cores, unless that was done a moment ago.
-    pub fn want_all(&mut self, now_ms: u64) {
-        if self.has_asked.is_over(now_ms) {
-            self.has_asked = Period { since_ms: now_ms, length_ms: REPEAT_MS };
-            self.progress.push_back(Progress::WantsAll);
+    /// Tells the coordinator whether the core wants all cores, if that has changed.
+    pub fn set_wants_all(&mut self, wants_all: bool) {
+        if std::mem::replace(&mut self.wants_all, wants_all) != wants_all {
+            self.progress.push_back(Progress::WantsAll(wants_all));
         }
     }
 

@@ -32,8 +32,6 @@ pub(super) struct Jobs {
     answers: VecDeque<(WaveId, Answer)>,
     /// The budget that scans and tidying have taken since they last had nothing to do.
     building: usize,
-    /// Whether a step has met work that is [`LONG`].
-    is_long: bool,
     /// Whether a MIGRATE waits for jobs (rule 4).
     keys_wait: bool,
     /// Whether the core lends no slots for the sake of a step (rule 2).
@@ -79,9 +77,11 @@ impl Jobs {
         self.keys_wait && !self.keeps_keys() && std::mem::take(&mut self.keys_wait)
     }
 
-    /// Returns whether a step since the last call has met work that is worth all cores.
-    pub fn take_long(&mut self) -> bool {
-        std::mem::take(&mut self.is_long)
+    /// Returns whether work is under way that has become [`LONG`].
+    #[inline]
+    pub fn has_long_work(&self, engine: &Engine) -> bool {
+        self.building >= LONG && engine.facts().indexes.is_building()
+            || self.queue.iter().any(|queued| queued.spent >= LONG)
     }
 
     /// Ends the jobs whose time is over, and all of them if a script has the core for long.
@@ -119,7 +119,6 @@ impl Jobs {
         if !engine.facts().indexes.is_building() {
             self.building = 0;
         }
-        self.is_long |= is_open && self.building >= LONG;
         is_open && engine.facts().indexes.has_work() || needs_slots(self, engine)
     }
 
@@ -154,7 +153,6 @@ impl Jobs {
             engine.step_search_job(&mut queued.job, budget);
             queued.spent += budget;
             let goes_on = queued.job.left() != 0;
-            self.is_long |= goes_on && queued.spent >= LONG;
             self.put_back(queued, engine);
             if goes_on {
                 break;

@@ -6,7 +6,7 @@
 use crate::core::Core;
 use crate::message::Message;
 use crate::parking::{Instruction, MovingSlices, Progress, COORDINATOR};
-use crate::wait::Event;
+use crate::wait::{Event, Queue};
 use canary::{is_planted, Bug};
 use slot::{home_of, ones, slots_at, Homes};
 
@@ -32,15 +32,22 @@ impl Core {
         self.coordinator.iter_mut().for_each(|coordinator| coordinator.set_wanted(cores));
     }
 
-    /// Wakes all cores, and keeps them active for a second.
-    pub fn want_all_cores(&mut self) {
-        self.parking.want_all(self.now().unix_ms());
+    /// Returns whether this core has work for which all cores are to be active. A script that is under way can only keep them
+    /// active: no slice could leave its core.
+    #[inline]
+    fn has_long_work(&self) -> bool {
+        self.parked.has(Queue::Cores)
+            || self.engine.has_long_script()
+                && self.engine.script_spares_other_cores()
+                && self.active_cores() == self.cores
+            || self.searches.has_long_work(&self.engine)
     }
 
     /// Returns whether [`Core::go_on_parking`] has something to do.
     #[inline]
     pub(crate) fn is_parking_due(&self) -> bool {
         self.parking.has_progress()
+            || self.parking.wants_all() != self.has_long_work()
             || self.parking.is_changing() && (self.has_prepared() || self.may_move_slices())
             || self.coordinator.as_ref().is_some_and(|it| it.is_due(self.now().unix_ms(), self.is_loading()))
     }
@@ -49,6 +56,7 @@ impl Core {
     #[cold]
     pub(crate) fn go_on_parking(&mut self) {
         while self.is_parking_due() {
+            self.parking.set_wants_all(self.has_long_work());
             if self.has_prepared() {
                 self.parking.handle_prepared();
             }
