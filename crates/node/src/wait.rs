@@ -25,9 +25,13 @@
 
 use crate::loans::Wanted;
 use crate::message::Batch;
+use commands::Table;
 use engine::Hold;
 use slot::Slot;
 use std::collections::VecDeque;
+
+/// The most bytes of commands in a short batch.
+const SHORT_BYTES: usize = 16 << 10;
 
 /// What the next command of a batch waits for.
 #[derive(Debug)]
@@ -140,14 +144,38 @@ impl Parked {
     }
 
     /// Takes those batches out of a queue that are chosen. The others keep their order.
-    pub fn take_if(&mut self, queue: Queue, is_chosen: impl Fn(&Batch) -> bool) -> VecDeque<Box<Batch>> {
+    pub fn take_if(
+        &mut self,
+        queue: Queue,
+        mut is_chosen: impl FnMut(&Batch) -> bool,
+    ) -> VecDeque<Box<Batch>> {
         let (chosen, others) = self.take(queue).into_iter().partition(|batch| is_chosen(batch));
         self.queues[queue as usize] = others;
         chosen
+    }
+
+    /// Moves batches of a few short commands to the front of a queue, up to `bytes` of commands in all. Errands keep their places.
+    pub fn bring_short_forward(&mut self, queue: Queue, mut bytes: usize) {
+        let mut short = self.take_if(queue, |batch| {
+            let left = short_bytes(batch).and_then(|own| bytes.checked_sub(own));
+            left.inspect(|&left| bytes = left).is_some()
+        });
+        short.append(&mut self.queues[queue as usize]);
+        self.queues[queue as usize] = short;
     }
 
     /// Takes all batches out of a queue.
     pub fn take(&mut self, queue: Queue) -> VecDeque<Box<Batch>> {
         std::mem::take(&mut self.queues[queue as usize])
     }
+}
+
+/// Returns the size of a client's remaining commands, if they are short. A script never is, because it can write any amount.
+fn short_bytes(batch: &Batch) -> Option<usize> {
+    let add = |bytes: usize, at| {
+        let args = batch.commands.args(at);
+        Table::standard().find(args).filter(|(_, row)| row.ends_at_once() && args.len() < SHORT_BYTES)?;
+        Some(bytes + args.sent_len()).filter(|&bytes| bytes <= SHORT_BYTES)
+    };
+    batch.conn.errand().is_none().then(|| (batch.next..batch.commands.len()).try_fold(0, add))?
 }

@@ -140,6 +140,32 @@ fn scripts_on_two_cores_that_write_more_than_they_send_reach_the_log_in_parts() 
 }
 
 #[test]
+fn a_short_write_does_not_wait_for_all_large_writes_that_have_piled_up() {
+    let (here, there) = (key_of(0, "key"), key_of(1, "key"));
+    let body = "redis.call('set', KEYS[2], redis.call('get', KEYS[1])) return 1";
+    for target in [&here, &there] {
+        let mut node = Node::new(2);
+        node.cores.iter_mut().for_each(|core| core.want_log(true));
+        node.send_bytes(0, &command(&["SET".into(), here.clone(), "x".repeat(1 << 20)]));
+        let scripts =
+            command(&["EVAL".into(), body.into(), "2".into(), here.clone(), target.clone()]).repeat(8);
+        let clients: Vec<u8> = (0..20).map(|_| node.connect(0)).collect();
+        node.deliver_after(0, |core| {
+            core.handle_received(GREEDY, &command(&["SET".into(), key_of(0, "large"), "x".repeat(9 << 20)]));
+            clients.iter().for_each(|&client| core.handle_received(ConnId(client.into()), &scripts));
+            core.handle_received(ConnId(2), format!("INCR {}\r\n", key_of(0, "plain")).as_bytes());
+        });
+        for _ in 0..2 {
+            [1, 0].into_iter().for_each(|core| node.deliver_after(core, |_| {}));
+        }
+        assert_eq!(node.text(2), ":1\r\n");
+        assert!(logged(&node).sum::<usize>() < 40 << 20, "most scripts still wait");
+        play_due_turns(&mut node);
+        clients.iter().for_each(|&client| assert_eq!(node.text(client), ":1\r\n".repeat(8)));
+    }
+}
+
+#[test]
 fn a_plain_write_runs_while_loans_fill_every_turn() {
     let mut node = Node::new(2);
     node.cores.iter_mut().for_each(|core| core.want_log(true));

@@ -18,7 +18,7 @@ use crate::control::{HeldBy, ToCluster, ToReplication};
 use crate::core::Core;
 use crate::message::{Batch, Cut};
 use crate::plain;
-use crate::wait::Event;
+use crate::wait::{Event, Queue};
 use commands::facts::{FailoverState, ReplicationFacts};
 use commands::{CommandError, Session};
 use engine::{BusLoad, Gates, Loading, SyncGate};
@@ -259,10 +259,14 @@ impl Core {
             || has_too_many_posted
             || kept > if self.roles.log_is_long { most / 2 } else { most };
         let was_full = self.engine.set_turn_full(false);
+        let has_changed = std::mem::replace(&mut self.roles.log_is_long, is_long) != is_long;
+        if was_full || has_changed {
+            // Otherwise a SET would wait until the log has taken all large writes before it, which may be gigabytes.
+            self.parked.bring_short_forward(Queue::Gate, self.engine.facts().node.scale.of(LOG_A_TURN / 8));
+        }
         if was_full {
             self.wake(Event::GateOpened);
         }
-        let has_changed = std::mem::replace(&mut self.roles.log_is_long, is_long) != is_long;
         if has_changed {
             self.set_gates();
         }
