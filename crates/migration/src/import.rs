@@ -1,7 +1,7 @@
 //! The target's end of a link, as a state machine.
 //!
 //! ```text
-//!     waiting-for-ack --ACK--> receiving-snapshot --SNAPSHOT-EOF, secured--> REQUEST-PAUSE: waiting-for-paused
+//!     waiting-for-ack --ACK--> receiving-snapshot --SNAPSHOT-EOF, caught up, secured--> REQUEST-PAUSE: waiting-for-paused
 //!         --PAUSED, secured--> REQUEST-FAILOVER: failover-requested --FAILOVER-GRANTED--> failover-granted
 //! ```
 //!
@@ -9,6 +9,8 @@
 //! 2. Keys are *secured* when the replicas and the AOF have them. The snapshot is secured before the source is asked to pause,
 //!    so that its clients wait only for the last writes.
 //! 3. Nothing is sent before the first ACK: Valkey would take it for a part of the reply to ESTABLISH.
+//! 4. The writes that came during the snapshot follow it. The source cannot see how many of them lie in the sockets, so the
+//!    target catches up with them before the pause. That may take as long as the snapshot did, or a second.
 //!
 //! Times are those of a monotonic clock, in milliseconds. Not here: whether the slots may be taken (`cluster`).
 
@@ -21,6 +23,10 @@ const ACK_EVERY_MS: u64 = 1000;
 const SUSPECTED_MS: u64 = 3000;
 /// How long the source's clients wait for the replicas of the target.
 const PAUSED_WAIT_MS: u64 = 2000;
+/// The target has caught up when no more bytes wait to be applied. They take a millisecond or two.
+const CAUGHT_UP_BYTES: u64 = 64 << 10;
+/// The time for catching up after a short snapshot.
+const LEAST_CATCH_UP_MS: u64 = 1000;
 
 const OUT_OF_ORDER: &str = "Unexpected state machine transition";
 const SILENT: &str = "Timed out after too long with no interaction";
@@ -53,8 +59,11 @@ pub struct Import {
     state: State,
     /// `repl-timeout`.
     timeout_ms: u64,
+    began_ms: u64,
     heard_ms: u64,
     acked_ms: u64,
+    /// While the target catches up, the time at which it goes on in any case.
+    caught_up_by_ms: Option<u64>,
     /// While keys are being secured, the time at which that is given up.
     secured_by_ms: Option<u64>,
     asked_ms: u64,
@@ -68,8 +77,10 @@ impl Import {
         Import {
             state: State::WaitingForAck,
             timeout_ms,
+            began_ms: now_ms,
             heard_ms: now_ms,
             acked_ms: now_ms,
+            caught_up_by_ms: None,
             secured_by_ms: None,
             asked_ms: 0,
             epoch: 0,
@@ -114,8 +125,8 @@ impl Import {
                     self.fail(&format!("The source has ended the job: {why}"));
                 }
             }
-            (Step::SnapshotEof, State::ReceivingSnapshot, None) => {
-                self.secure(now_ms + self.timeout_ms, true)
+            (Step::SnapshotEof, State::ReceivingSnapshot, None) if self.caught_up_by_ms.is_none() => {
+                self.caught_up_by_ms = Some(now_ms + LEAST_CATCH_UP_MS.max(now_ms - self.began_ms))
             }
             (Step::Paused, State::WaitingForPaused, None) => self.secure(now_ms + PAUSED_WAIT_MS, false),
             (Step::FailoverGranted, State::FailoverRequested, _) => {
@@ -123,6 +134,14 @@ impl Import {
                 self.outputs.push_back(Output::Take { epoch: self.epoch, asked_ms: self.asked_ms });
             }
             _ => self.fail(OUT_OF_ORDER),
+        }
+    }
+
+    /// Takes the number of bytes that have come and are not applied. To be called whenever that changes, and with
+    /// [`Import::handle_time`].
+    pub fn handle_unapplied(&mut self, now_ms: u64, bytes: u64) {
+        if self.caught_up_by_ms.take_if(|by_ms| bytes <= CAUGHT_UP_BYTES || now_ms >= *by_ms).is_some() {
+            self.secure(now_ms + self.timeout_ms, true);
         }
     }
 
@@ -170,7 +189,7 @@ impl Import {
     }
 
     fn fail(&mut self, why: &str) {
-        self.state = State::CleaningUp;
+        (self.state, self.caught_up_by_ms) = (State::CleaningUp, None);
         self.outputs = [Output::Fail(why.to_owned())].into();
     }
 }
@@ -188,6 +207,7 @@ mod tests {
         let mut import = Import::new(0, 60_000);
         import.handle_step(0, &Step::Ack);
         import.handle_step(0, &Step::SnapshotEof);
+        import.handle_unapplied(0, 0);
         assert_eq!(outputs(&mut import), [Output::Secure { has_time: true }]);
         import.handle_write();
         import.handle_secured(5);
@@ -195,6 +215,21 @@ mod tests {
         import.handle_step(10, &Step::Paused);
         assert_eq!(outputs(&mut import), [Output::Secure { has_time: false }]);
         import
+    }
+
+    #[test]
+    fn the_target_catches_up_before_the_pause_for_as_long_as_the_snapshot_took() {
+        for (now_ms, bytes) in [(3_001, CAUGHT_UP_BYTES), (6_000, u64::MAX)] {
+            let mut import = Import::new(0, 60_000);
+            import.handle_step(0, &Step::Ack);
+            import.handle_unapplied(1, 0);
+            import.handle_step(3_000, &Step::SnapshotEof);
+            import.handle_unapplied(now_ms - 1, CAUGHT_UP_BYTES + 1);
+            import.handle_write();
+            assert_eq!(outputs(&mut import), []);
+            (0..2).for_each(|_| import.handle_unapplied(now_ms, bytes));
+            assert_eq!(outputs(&mut import), [Output::Secure { has_time: true }]);
+        }
     }
 
     #[test]

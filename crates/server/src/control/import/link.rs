@@ -155,6 +155,10 @@ impl Imports {
                 replicas = confirmed;
                 import.handle_secured(now_ms());
             }
+            // A link that is not read has an unknown number of bytes in its sockets.
+            let applied = open.applier.borrow().processed();
+            let unapplied = if progress.is_held.get() { u64::MAX } else { received.saturating_sub(applied) };
+            import.handle_unapplied(now_ms(), unapplied);
             import.handle_time(now_ms());
             open.is_source_silent.set(import.is_source_silent(now_ms()));
             self.env.node.migrations.update(&open.name, |job| {
