@@ -26,6 +26,8 @@ const MAX_DISTANCE: usize = 1 << 13;
 /// The longest match.
 const MAX_MATCH: usize = (1 << 8) + (1 << 3);
 const HASH_BITS: u32 = 16;
+/// So many bytes are compressed before the whole table is made. To clear that takes longer than a DUMP of a small key.
+const WITHOUT_TABLE: usize = 4 << 10;
 
 /// Appends the decompressed `input`, which must have exactly `len` bytes. Returns `false` if it has not; the appended
 /// bytes are then of no use.
@@ -95,6 +97,8 @@ pub struct Compressor {
     table: Vec<u32>,
     /// The base of the next string. All entries are below it, so they belong to earlier strings.
     next_base: u32,
+    /// How many bytes have been compressed without that table.
+    without_table: usize,
 }
 
 impl Compressor {
@@ -110,54 +114,17 @@ impl Compressor {
         if input.is_empty() || limit == 0 {
             return false;
         }
+        if self.table.is_empty() && self.without_table + input.len() <= WITHOUT_TABLE {
+            self.without_table += input.len();
+            let mut sparse = vec![(0, 0); (2 * input.len()).next_power_of_two()];
+            return compress_with(input, limit, into, 1, |slot, entry| {
+                replace_sparse(&mut sparse, slot, entry)
+            });
+        }
         let Some(base) = self.base_for(input.len()) else { return false };
         let table =
             self.table.first_chunk_mut::<{ 1 << HASH_BITS }>().expect("`base_for` has made the table");
-        let mut note = |at: usize, bytes: &[u8]| -> u32 {
-            std::mem::replace(&mut table[slot_of(bytes[0], bytes[1], bytes[2])], base + at as u32)
-        };
-
-        // The literals from `from` on are written when a match ends them. So nothing is written of a string without one.
-        let (mut from, mut at) = (0, 0);
-        while let Some(bytes) = input.get(at..at + 3) {
-            let seen = note(at, bytes);
-            // The first position is never referred to, because 0 means "none" in the table of Redis.
-            let Some(found) = (seen > base)
-                .then(|| (seen - base) as usize)
-                .filter(|&found| at - found <= MAX_DISTANCE && input[found..found + 3] == *bytes)
-            else {
-                at += 1;
-                continue;
-            };
-            if into.len() + (at - from) + (at - from).div_ceil(MAX_LITERALS) + 4 >= limit {
-                return false;
-            }
-            write_literals(&input[from..at], into);
-            let count = match_length(input, found, at);
-            let distance = at - found - 1;
-            let high = (distance >> 8) as u8;
-            if count < 9 {
-                into.push(high | ((count - 2) as u8) << 5);
-            } else {
-                into.push(high | 7 << 5);
-                into.push((count - 9) as u8);
-            }
-            into.push(distance as u8);
-            at += count;
-            from = at;
-            if at + 2 >= input.len() {
-                break;
-            }
-            // Only the last two of the matched positions are remembered.
-            note(at - 2, &input[at - 2..]);
-            note(at - 1, &input[at - 1..]);
-        }
-        // Redis's library counts the control byte of the open run, and three bytes for the end.
-        if into.len() + (at - from) + (at - from) / MAX_LITERALS + 4 > limit {
-            return false;
-        }
-        write_literals(&input[from..], into);
-        true
+        compress_with(input, limit, into, base, |slot, entry| std::mem::replace(&mut table[slot], entry))
     }
 
     /// Returns a base for a string of this length that is above every entry, or `None` if the string is too long.
@@ -174,6 +141,68 @@ impl Compressor {
         self.next_base += len;
         Some(base)
     }
+}
+
+/// Does the work of [`Compressor::compress`]. `replace` puts an entry into a slot of the table, and returns the former one.
+#[inline]
+fn compress_with(
+    input: &[u8],
+    limit: usize,
+    into: &mut Vec<u8>,
+    base: u32,
+    mut replace: impl FnMut(usize, u32) -> u32,
+) -> bool {
+    let mut note = |at: usize, bytes: &[u8]| replace(slot_of(bytes[0], bytes[1], bytes[2]), base + at as u32);
+    // The literals from `from` on are written when a match ends them. So nothing is written of a string without one.
+    let (mut from, mut at) = (0, 0);
+    while let Some(bytes) = input.get(at..at + 3) {
+        let seen = note(at, bytes);
+        // The first position is never referred to, because 0 means "none" in the table of Redis.
+        let Some(found) = (seen > base)
+            .then(|| (seen - base) as usize)
+            .filter(|&found| at - found <= MAX_DISTANCE && input[found..found + 3] == *bytes)
+        else {
+            at += 1;
+            continue;
+        };
+        if into.len() + (at - from) + (at - from).div_ceil(MAX_LITERALS) + 4 >= limit {
+            return false;
+        }
+        write_literals(&input[from..at], into);
+        let count = match_length(input, found, at);
+        let distance = at - found - 1;
+        let high = (distance >> 8) as u8;
+        if count < 9 {
+            into.push(high | ((count - 2) as u8) << 5);
+        } else {
+            into.push(high | 7 << 5);
+            into.push((count - 9) as u8);
+        }
+        into.push(distance as u8);
+        at += count;
+        from = at;
+        if at + 2 >= input.len() {
+            break;
+        }
+        // Only the last two of the matched positions are remembered.
+        note(at - 2, &input[at - 2..]);
+        note(at - 1, &input[at - 1..]);
+    }
+    // Redis's library counts the control byte of the open run, and three bytes for the end.
+    if into.len() + (at - from) + (at - from) / MAX_LITERALS + 4 > limit {
+        return false;
+    }
+    write_literals(&input[from..], into);
+    true
+}
+
+/// Replaces an entry of a table that keeps only the slots in use, by linear probing. Half of it stays free, and has the entry 0.
+fn replace_sparse(table: &mut [(u16, u16)], slot: usize, entry: u32) -> u32 {
+    let mut at = slot & (table.len() - 1);
+    while table[at].1 != 0 && usize::from(table[at].0) != slot {
+        at = (at + 1) & (table.len() - 1);
+    }
+    std::mem::replace(&mut table[at], (slot as u16, entry as u16)).1.into()
 }
 
 /// Returns the index in the table for three bytes.
@@ -261,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reused_table_changes_nothing() {
+    fn neither_a_reused_table_nor_a_sparse_one_changes_anything() {
         let mut kept = Compressor::new();
         let mut into = Vec::new();
         for seed in 0..200u32 {
