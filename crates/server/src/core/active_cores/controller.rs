@@ -36,7 +36,9 @@ const CALM_WINDOWS: u64 = 5;
 /// A trial is given up if its cores are not active after this time.
 const MOVING_US: u64 = 2_000_000;
 /// This part of a processor has to be free for a further core.
-const FREE_PART: f64 = 0.4;
+const FREE_PART: f64 = 0.5;
+/// The kernel counts idle time in steps of 10 ms. So the first window, of 20 ms, may show so much more of a processor than is free.
+const FIRST_ERROR: f64 = 0.5;
 /// The longest pauses between trials that wake cores, and between those that park them, which slow a node that needs its cores.
 const WAKING_PAUSE_US: u64 = 32_000_000;
 const PARKING_PAUSE_US: u64 = 600_000_000;
@@ -201,6 +203,7 @@ impl Controller {
             return None;
         }
         let failures = self.back_off(self.wanted, true).failures(sample.now_us, &load);
+        let free = if is_first { free - FIRST_ERROR } else { free };
         let to = self.more_cores(if failures % 2 == 1 { 2 } else { STEP }, &load, free);
         if to > self.wanted {
             self.begin(Trial { from: self.wanted, to, before: load, failures }, sample);
@@ -214,7 +217,8 @@ impl Controller {
 
     /// Returns up to `factor` times the active cores, as far as there are processors for them.
     fn more_cores(&self, factor: u8, load: &Load, free: f64) -> u8 {
-        let room = match self.wanted.saturating_add((free + 1.0 - FREE_PART) as u8) {
+        // The idle time of the active cores' own processors is free, too, and has no room for a further core.
+        let room = match self.wanted.max((load.cpu + free + 1.0 - FREE_PART) as u8) {
             // More threads get more of a machine that other programs fill, and with such commands that is worth a trial.
             _ if load.is_heavy() => self.most,
             // The last few cores take the extra slices of others, which is worth sharing their processors.

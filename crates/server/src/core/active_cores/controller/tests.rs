@@ -218,6 +218,13 @@ fn without_a_free_processor_one_core_stays() {
 }
 
 #[test]
+fn a_core_with_some_time_left_does_not_count_that_as_a_further_processor() {
+    let mut model = Model { processors: 1.3, offered: 0.8e6 / GET[0], ..Model::new(2, GET) };
+    model.run(5_000);
+    assert_eq!(model.changes, 0);
+}
+
+#[test]
 fn a_small_gain_is_enough_where_cores_cost_little() {
     let mut model = Model { processors: 1.13, ..Model::new(2, HEAVY) };
     model.run(1_500);
