@@ -88,8 +88,13 @@ SUDO ?=
 RINGSLOT_RDB_SAMPLES ?=
 # A folder with recorded answers to queries, for `make test-recorded`. crates/search/tests/recorded.rs describes its files.
 RINGSLOT_SEARCH_SAMPLES ?=
-# How long each fuzz target runs.
+# The seed of the random cases in `make test`. It is fixed, so that a failure belongs to the change.
+export PROPTEST_RNG_SEED ?= 1
+# With how many new seeds `make test-random` repeats them.
+ROUNDS ?= 100
+# How long each fuzz target runs, and `address` for AddressSanitizer.
 FUZZ_SECONDS ?= 60
+SANITIZER ?= none
 # Which runs of the simulator: one seed, or how many, or for how many hours.
 SEED ?=
 SEEDS ?= 1000
@@ -118,7 +123,7 @@ TOGETHER ?= no
 MINUTES ?= 10
 MEGABYTES ?= 300
 EVENTS ?=
-# The arguments of benches/run for `make bench`, in place of `compare`. For `make bench-cores`, more arguments.
+# The arguments of benches/run for `make bench`, in place of `clients` and `shipped`. For `make bench-cores`, more arguments.
 BENCH_ARGS ?=
 
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -202,7 +207,7 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 	deploy/pgo.sh
 
 # These targets test the server that `test-build` has built, unless RINGSLOT_BIN names another.
-check test test-programs test-epoll test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
+check test test-random test-programs test-epoll test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test-build
@@ -232,13 +237,17 @@ test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,
 test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded))
 test-all: ## Add test-long, and the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)
-	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-moments, test-memory, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
+	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-random, test-moments, test-memory, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
 endif
 
 .PHONY: test-slow
-test-slow: test-build test-long ## Run what takes too long for .ci/run: test-long, four minutes of soak, and a part of test-kubernetes
+test-slow: test-random test-upgrade ## Run what takes too long for .ci/run: test-random, test-upgrade, four minutes of soak, and a part of test-kubernetes
 	@$(MAKE) --no-print-directory soak MINUTES=1 MEGABYTES=40 BINARY="$(TARGET)/debug/ringslot"
 	$(MAKE) --no-print-directory test-kubernetes SITUATIONS="rollout crashes tls_switched_on" JOBS=3 BINARY="$(TARGET)/debug/ringslot"
+
+.PHONY: test-random
+test-random: test-build ## Repeat the random cases of `make test` with new seeds [ROUNDS CRATE]
+	@RINGSLOT_BUILD_ONLY=yes scripts/random-cases.sh $(ROUNDS) $(TESTS)
 
 .PHONY: test-programs
 test-programs: reference peers $(if $(CRATE),,python node prometheus balancer s3) namespaces
@@ -361,6 +370,12 @@ check: lint test-build ## What a commit has to pass: format, lints, unit tests
 lint: compiler c++ linters python ## Check format and lints, the licences of dependencies, and the GitHub workflow
 	@scripts/lint.sh "$(LINTERS)" "$(RINGSLOT_PYTHON)" "$(RINGSLOT_PEERS)" $(CARGO_DENY) $(ACTIONLINT)
 
+# This downloads RustSec's database, and a new advisory would fail a change that has nothing to do with it. So `make lint` leaves it out.
+.PHONY: advisories
+advisories: compiler ## Look for dependencies with security advisories
+	@deny="$$(scripts/install/linter.sh "$(RINGSLOT_PEERS)" cargo-deny:$(CARGO_DENY))"
+	[ -n "$$deny" ] && "$$deny" --locked check advisories
+
 .PHONY: sim
 sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS PART]
 	@scripts/build-fast.sh "$(TARGET)" sim
@@ -378,12 +393,12 @@ model: compiler ## Check the order between cores, and their sleep, with a model 
 	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR="$(TARGET)/loom" cargo test -p ringslot-cross-core --test model
 
 .PHONY: fuzz
-fuzz: compiler c++ ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGETS]
+fuzz: compiler c++ ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGETS SANITIZER]
 	@if ! cargo fuzz --version >/dev/null 2>&1; then
 	    echo "==> installing with cargo: $(CARGO_FUZZ)"
 	    cargo install --locked --root "$(TOOLS)" $(CARGO_FUZZ)
 	fi
-	scripts/fuzz.sh $(FUZZ_SECONDS) $(FUZZ_TARGETS)
+	scripts/fuzz.sh $(FUZZ_SECONDS) $(SANITIZER) $(FUZZ_TARGETS)
 
 # Miri runs what is pure: the keyspace's tables, records and memory, the rings between cores, the stand-in of a core, and the buffers that the
 # kernel reads and writes, with a test in the kernel's place. It has no io_uring, no sockets and no C code: what is left
@@ -397,11 +412,18 @@ miri: compiler ## Look for undefined behaviour in unsafe code; half an hour
 	cargo +nightly miri test -p ringslot-runtime --lib -- spsc:: mesh:: data::buffers:: data::outgoing:: data::relief::
 
 .PHONY: bench
-bench: compiler redis $(if $(BENCH_ARGS),,node) $(if $(filter vectors search,$(or $(BENCH_ARGS),vectors)),bench-python)
-bench: ## Compare with every Redis and Valkey that is installed; `make peers` adds the newest [BENCH_ARGS]
-	cargo build --release --bin ringslot
+bench: compiler redis $(if $(filter vectors search,$(BENCH_ARGS)),bench-python)
+bench: ## Compare throughput, latency and CPU time with every installed Redis and Valkey; `make peers` adds the newest [BENCH_ARGS]
+	cargo build --release --locked --bin ringslot
 	export RINGSLOT_BIN="$(TARGET)/release/ringslot"
-	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),for measurement in compare shipped jobs many-cores waking busiest-thread further-types vectors search growth mirror; do benches/run $$measurement; done)
+	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),benches/run clients && benches/run shipped --only-replicated --cores 0)
+
+.PHONY: bench-all
+bench-all: bench node bench-python ## Add CPU time under 30 loads, jobs, cores, further types and the mirror; an hour, and downloads a model
+	export RINGSLOT_BIN="$(TARGET)/release/ringslot"
+	for measurement in compare jobs many-cores waking busiest-thread further-types vectors search growth mirror; do
+	    benches/run $$measurement
+	done
 
 .PHONY: bench-python
 bench-python:

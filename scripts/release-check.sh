@@ -92,7 +92,7 @@ kubernetes() {
 }
 
 step dist pack
-for suites in test test-long test-programs test-epoll test-moments test-memory test-stops test-failovers test-upgrade \
+for suites in test test-long test-random test-programs test-epoll test-moments test-memory test-stops test-failovers test-upgrade \
     test-packages test-kernels; do
     step $suites check $suites
 done
@@ -111,6 +111,10 @@ done
 for file in tests/fuzz/fuzz_targets/*.rs; do
     name="$(basename "$file" .rs)"
     step "fuzz-$name" make fuzz FUZZ_TARGETS="$name" FUZZ_SECONDS=120
+done
+# Miri cannot run Lua.
+for name in script confined; do
+    step "fuzz-$name-address" make fuzz FUZZ_TARGETS="$name" FUZZ_SECONDS=300 SANITIZER=address
 done
 
 [ -n "${RINGSLOT_RDB_SAMPLES:-}" ] || echo "==> left out without RINGSLOT_RDB_SAMPLES: test-samples"

@@ -16,7 +16,7 @@ jobs:
   all:
     name: All tests and lints
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     # .ci/run installs Debian's packages, such as Chromium. And a program that is built on Debian 12 starts with glibc 2.34,
     # which a test checks.
     container:
@@ -47,8 +47,25 @@ jobs:
       - run: .ci/run
       - run: make test-slow
         env:
-          PROPTEST_RNG_SEED: 1
           RINGSLOT_TEST_ENGINE: uring
+
+  advisories:
+    name: Security advisories of dependencies
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    env:
+      RUSTUP_TOOLCHAIN: "1.95"
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+      - run: make advisories
 
   arm64:
     name: make test on arm64
@@ -56,8 +73,6 @@ jobs:
     timeout-minutes: 90
     env:
       RUSTUP_TOOLCHAIN: "1.95"
-      # Random cases are the same in each run.
-      PROPTEST_RNG_SEED: 1
     steps:
       - uses: actions/checkout@v5
         with:

@@ -139,7 +139,8 @@ mod purging {
         capacity: AtomicU16,
     }
 
-    // Of the library that the crate `mimalloc` links.
+    // The exact version of this crate is pinned, because these and `Page` may change with it.
+    use libmimalloc_sys as _;
     extern "C" {
         fn mi_option_set(option: c_int, value: c_long);
         #[cfg(test)]
