@@ -1,7 +1,7 @@
 //! Whether a core has to share its processor: with clients, with other cores, or with any other program.
 //!
-//! A core with a processor of its own does best if it stays there and answers at once. A core that waits for its processor
-//! does best with few and long turns, on whichever processor is free.
+//! A core with a processor of its own does best if it stays there. A core that waits for its processor does best on whichever
+//! one is free.
 
 use crate::thread::Awake;
 

@@ -18,13 +18,11 @@
 
 mod event_loop;
 mod listeners;
-mod nap;
 pub(super) mod poller;
 
 use crate::clock::Now;
 use crate::control::Socket;
 use crate::data::deadlines::Deadlines;
-use crate::data::gather::{Gather, LastPipeline};
 use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
@@ -90,7 +88,6 @@ struct Conn {
     is_handed_over: bool,
     is_in_changed: bool,
     is_in_ended: bool,
-    last_pipeline: LastPipeline,
     moved: Moved,
     sending: Option<Sending>,
     incoming: Option<Box<Incoming>>,
@@ -119,7 +116,6 @@ pub struct EpollIo {
     now: Now,
     core: usize,
     peers: Arc<Peers>,
-    gather: Gather,
     processor: Processor,
 }
 
@@ -272,14 +268,6 @@ impl Io for EpollIo {
 
     fn note_awake(&mut self, awake: Awake, are_all_active: bool) {
         self.processor.note_awake(self.now.mono_us, awake, are_all_active, &self.peers.cpus);
-    }
-
-    fn note_pipeline(&mut self, conn: ConnId) {
-        self.gather.was_pipeline(&mut self.conns[conn.slot()].last_pipeline);
-    }
-
-    fn has_news(&mut self) -> bool {
-        self.must_not_sleep || self.peers.with_events(1 << self.core) != 0
     }
 
     /// A socket stays readable until its core has woken and read it.

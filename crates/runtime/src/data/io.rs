@@ -27,7 +27,6 @@ use crate::data::alarm::Alarm;
 use crate::data::bell::Bell;
 use crate::data::buffers::{self, Buffers};
 use crate::data::deadlines::Deadlines;
-use crate::data::gather::{Gather, LastPipeline, Patience};
 use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
@@ -120,7 +119,6 @@ struct Conn {
     cancels_for_close: bool,
     /// Operations under way.
     inflight: u8,
-    last_pipeline: LastPipeline,
     /// The client came by a unix socket.
     unix: bool,
     /// How operations name its socket.
@@ -195,7 +193,6 @@ pub struct RingIo {
     accept_paused: bool,
     /// The application wants few bytes of each connection in a turn.
     is_sparing: bool,
-    gather: Gather,
     processor: Processor,
     stopping: bool,
     call: Option<Call>,
@@ -407,14 +404,6 @@ impl Io for RingIo {
 
     fn note_awake(&mut self, awake: Awake, are_all_active: bool) {
         self.processor.note_awake(self.now.mono_us, awake, are_all_active, &self.peers.cpus);
-    }
-
-    fn note_pipeline(&mut self, conn: ConnId) {
-        self.gather.was_pipeline(&mut self.conns[conn.slot()].last_pipeline);
-    }
-
-    fn has_news(&mut self) -> bool {
-        self.ring.has_completions() || self.ring.has_hidden_work()
     }
 
     fn with_news(&self, cores: u64, with_clients: u64) -> u64 {
@@ -699,7 +688,6 @@ impl Conn {
             ends_with_send: false,
             cancels_for_close: false,
             inflight: 0,
-            last_pipeline: LastPipeline::default(),
             unix: false,
             target: Target::descriptor(-1),
             moved: Moved::default(),

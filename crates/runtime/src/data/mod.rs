@@ -27,7 +27,6 @@ mod buffers;
 mod contention;
 mod deadlines;
 mod epoll;
-mod gather;
 mod io;
 mod listen;
 mod outgoing;
@@ -301,16 +300,9 @@ pub trait Io {
     /// follows the call. A turn asks for one call at most.
     fn call(&mut self, call: Call);
 
-    /// Tells how long this core's thread has run and waited so far. To be called some times a second: the loop behaves
-    /// differently while it has to share its processor. The thread is pinned only while all cores of the node are active.
+    /// Tells how long this core's thread has run and waited so far. To be called some times a second: the thread is pinned
+    /// only while all cores of the node are active, and it need not share its processor.
     fn note_awake(&mut self, awake: crate::thread::Awake, are_all_active: bool);
-
-    /// Tells that the bytes which `on_data` has just got were a pipeline of many commands. The loop waits longer for more of these
-    /// than for single requests.
-    fn note_pipeline(&mut self, conn: ConnId);
-
-    /// Whether something has happened of which the next turn will tell. With a ring, this costs no system call.
-    fn has_news(&mut self) -> bool;
 
     /// Returns those of the given cores, one bit each, to whom something has come that their next turn will tell. It looks
     /// from outside, so the answer is true of cores that sleep. Only the cores in `with_clients` can be receiving bytes.

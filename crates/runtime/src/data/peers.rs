@@ -5,7 +5,7 @@ use crate::data::processor::Cpus;
 use crate::processors::MOST_CORES;
 use crate::sys;
 use std::os::fd::RawFd;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 use std::sync::OnceLock;
 
 /// All cores of a data plane.
@@ -20,8 +20,6 @@ struct Core {
     /// The epoll instance of the thread that stands in for a ring, or a negative number.
     stand_in: AtomicI32,
     bell: Bell,
-    /// Another core has rung the bell, and not only the control plane.
-    rung_by_peer: AtomicBool,
     /// The clock of the processor time of its thread.
     clock: OnceLock<sys::ThreadClock>,
     /// What that clock showed at an earlier look.
@@ -35,7 +33,6 @@ impl Peers {
             events: AtomicI32::new(-1),
             stand_in: AtomicI32::new(-1),
             bell,
-            rung_by_peer: false.into(),
             clock: OnceLock::new(),
             ran_ns: 0.into(),
         };
@@ -77,14 +74,12 @@ impl Peers {
 
     /// Wakes a core by its bell, for another core.
     pub(super) fn ring_bell(&self, core: usize) {
-        self.cores[core].rung_by_peer.store(true, Ordering::Relaxed);
         self.cores[core].bell.ring();
     }
 
-    /// Takes the ring of a core's bell, so that it can ring again. Returns whether another core has rung it.
-    pub(super) fn hear_bell(&self, core: usize) -> bool {
+    /// Takes the ring of a core's bell, so that it can ring again.
+    pub(super) fn hear_bell(&self, core: usize) {
         self.cores[core].bell.heard();
-        self.cores[core].rung_by_peer.swap(false, Ordering::Relaxed)
     }
 
     /// Returns those of the given cores, one bit each, on whose descriptor events wait. This is one system call.

@@ -1,12 +1,7 @@
-//! How a core shares its processor: when it steps aside for other threads, and where it may run.
+//! On which processors a core may run.
 
-use crate::clock;
 use crate::data::contention::Contention;
 use crate::thread::{pin_to, Awake};
-
-/// After others have had the processor for so long when a core stepped aside, it does not do so for a while.
-const LONG_ASIDE_US: u64 = 2_500;
-const STAY_US: u64 = 20_000;
 
 /// The processors of a data plane.
 pub(super) struct Cpus {
@@ -32,19 +27,17 @@ pub(super) struct Processor {
     cpu: Option<usize>,
     affinity: Affinity,
     contention: Contention,
-    /// The core does not step aside before this time.
-    stays_until: u64,
 }
 
 impl Processor {
     pub(super) fn new(cpu: Option<usize>) -> Processor {
-        Processor { cpu, affinity: Affinity::Own, contention: Contention::default(), stays_until: 0 }
+        Processor { cpu, affinity: Affinity::Own, contention: Contention::default() }
     }
 
     /// Takes the times of the core's thread, and sets where the thread may run.
     pub(super) fn note_awake(&mut self, now_us: u64, awake: Awake, are_all_active: bool, cpus: &Cpus) {
         self.contention.look(now_us, awake);
-        let (affinity, cpus) = match (are_all_active, self.is_contended()) {
+        let (affinity, cpus) = match (are_all_active, self.contention.is_contended()) {
             (true, false) => (Affinity::Own, self.cpu.as_slice()),
             (true, true) => (Affinity::OfCores, &cpus.of_cores[..]),
             (false, _) => (Affinity::Anywhere, &cpus.allowed[..]),
@@ -52,25 +45,6 @@ impl Processor {
         if self.cpu.is_some() && std::mem::replace(&mut self.affinity, affinity) != affinity {
             // If the system refuses, the thread stays where it is.
             let _ = pin_to(cpus);
-        }
-    }
-
-    pub(super) fn is_contended(&self) -> bool {
-        self.contention.is_contended()
-    }
-
-    pub(super) fn may_step_aside(&self, now_us: u64) -> bool {
-        now_us >= self.stays_until
-    }
-
-    /// Lets the threads run that wait for this processor.
-    pub(super) fn step_aside(&mut self) {
-        let before = clock::mono_us();
-        std::thread::yield_now();
-        let after = clock::mono_us();
-        if after - before > LONG_ASIDE_US {
-            // Somebody had long work to do, and would have more.
-            self.stays_until = after + STAY_US;
         }
     }
 }

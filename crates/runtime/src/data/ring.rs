@@ -117,11 +117,6 @@ impl Ring {
         self.ring.submission().cq_overflow()
     }
 
-    /// Whether completions wait to be taken.
-    pub(super) fn has_completions(&mut self) -> bool {
-        !self.ring.completion().is_empty()
-    }
-
     /// Takes completions off the queue.
     pub(super) fn fill<'a>(&mut self, entries: &'a mut [MaybeUninit<cqueue::Entry>]) -> &'a [cqueue::Entry] {
         self.ring.completion().fill(entries)

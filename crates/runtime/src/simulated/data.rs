@@ -222,13 +222,6 @@ impl Io for SimulatedIo {
 
     fn note_awake(&mut self, _: crate::thread::Awake, _: bool) {}
 
-    fn note_pipeline(&mut self, _: ConnId) {}
-
-    /// Time stands still during a turn, so whoever goes on until there are news would never end.
-    fn has_news(&mut self) -> bool {
-        true
-    }
-
     /// The seed chooses them. An application cannot tell that from bytes that it will find nothing in.
     fn with_news(&self, cores: u64, _: u64) -> u64 {
         cores & self.world.random_below(u64::MAX)

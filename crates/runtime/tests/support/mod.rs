@@ -254,7 +254,7 @@ impl CoreApp for Echo {
         }
         if std::mem::take(&mut self.works) {
             io.submit();
-            while !io.has_news() {
+            while io.with_news(1 << io.core(), 0) == 0 {
                 std::hint::spin_loop();
             }
             return Turn::MoreWork;

@@ -5,24 +5,19 @@
 //! A turn reads as many bytes at most as the receive buffers of a ring hold. Each ready socket gets an equal share of them,
 //! so a client that never pauses holds up no other.
 
-use super::nap::Nap;
 use super::*;
 use crate::clock;
-use crate::data::gather::Patience;
 use crate::data::plane::EventLoop;
 use crate::data::relief::StandIn;
 use crate::data::short_receives::SPARING_RECEIVE;
 use crate::data::{CoreApp, LoopConfig, Peer, StartError, Turn};
 use std::os::fd::RawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 /// The most bytes of one read.
 const MOST_READ: usize = 256 << 10;
 /// The most connections that a turn takes from one listener.
 const MOST_ACCEPTED: usize = 256;
-/// The kernel may lengthen a nap by so much. By default that is 50 microseconds, more than a short nap lasts.
-const TIMER_SLACK_NS: u64 = 1_000;
 
 /// A core that lacks only its application.
 pub(in crate::data) struct Prepared {
@@ -32,8 +27,6 @@ pub(in crate::data) struct Prepared {
 
 impl EventLoop for Prepared {
     fn prepare(config: &mut LoopConfig, peers: Arc<Peers>) -> Result<Prepared, StartError> {
-        // If the system refuses, naps are longer.
-        let _ = rustix::thread::set_current_timer_slack(std::num::NonZero::new(TIMER_SLACK_NS));
         let io = EpollIo {
             poller: Poller::new(&config.bell()).map_err(StartError::Epoll)?,
             listeners: Listeners::new(
@@ -53,7 +46,6 @@ impl EventLoop for Prepared {
             now: clock::now(),
             core: config.core,
             peers,
-            gather: Gather::default(),
             processor: Processor::new(config.cpu),
         };
         Ok(Prepared {
@@ -69,8 +61,7 @@ impl EventLoop for Prepared {
     fn run(self, app: impl CoreApp + Send + 'static) -> io::Result<()> {
         let Prepared { io, turn_bytes } = self;
         let buffer = vec![0; turn_bytes.clamp(1, MOST_READ)];
-        Loop { io, app, buffer, turn_bytes, telling: Vec::new(), nap: Nap::new(), follows_call: false }
-            .run(&false.into())
+        Loop { io, app, buffer, turn_bytes, telling: Vec::new(), follows_call: false }.run(&false.into())
     }
 }
 
@@ -84,7 +75,6 @@ struct Loop<A> {
     turn_bytes: usize,
     /// Changes places with `EpollIo::ended`, so that callbacks can add to that.
     telling: Vec<ConnId>,
-    nap: Nap,
     /// The loop has not looked for events since its last call.
     follows_call: bool,
 }
@@ -128,9 +118,6 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
     fn take_turn(&mut self) {
         let now = clock::now();
         self.io.now = now;
-        if !self.follows_call {
-            self.io.gather.begin_turn(now.mono_us);
-        }
         self.tell_ends();
         let found = self.io.poller.found();
         let most = if self.io.is_sparing { SPARING_RECEIVE as usize } else { usize::MAX };
@@ -143,9 +130,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
             }
         }
         if self.io.poller.take_rung() {
-            if self.io.peers.hear_bell(self.io.core) {
-                self.io.gather.heard_other_core();
-            }
+            self.io.peers.hear_bell(self.io.core);
             self.app.on_wake(&mut self.io);
         }
         if self.io.deadlines.take_passed(now.mono_us) {
@@ -153,47 +138,18 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         }
     }
 
-    /// Waits for the events of the next turn.
+    /// Waits for the first event.
     fn sleep(&mut self) -> io::Result<()> {
-        if self.step_aside()? {
-            return Ok(());
-        }
         if self.io.must_not_sleep || !self.app.may_sleep() {
             return self.io.poller.look().map(drop);
         }
-        let deadline = self.io.deadlines.earliest(self.io.listeners.retry_at_us());
-        // The turn may have been long: its own reading of the clock would let us sleep as much too long.
-        let left_us = deadline.map_or(u64::MAX, |at| at.saturating_sub(clock::mono_us()));
-        let result = match (left_us, self.io.gather.patience()) {
-            (0, _) => self.io.poller.look().map(drop),
-            (_, Some(patience)) => self.gather_requests(patience, left_us),
-            (_, None) => self.io.poller.sleep(deadline).map(drop),
+        let result = match self.io.deadlines.earliest(self.io.listeners.retry_at_us()) {
+            // The turn may have been long, so its own reading of the clock is too old.
+            Some(at_us) if at_us <= clock::mono_us() => self.io.poller.look(),
+            deadline => self.io.poller.sleep(deadline),
         };
         self.app.woke();
-        result
-    }
-
-    /// Does the same as the ring's loop: a core that works with other cores lets the threads run that wait for its processor,
-    /// before it sleeps. Returns whether there are events then.
-    fn step_aside(&mut self) -> io::Result<bool> {
-        let io = &mut self.io;
-        if !io.gather.has_company() || io.must_not_sleep || !io.processor.may_step_aside(io.now.mono_us) {
-            return Ok(false);
-        }
-        if !io.processor.is_contended() && io.poller.look()? > 0 {
-            return Ok(true);
-        }
-        io.processor.step_aside();
-        Ok(io.poller.look()? > 0)
-    }
-
-    /// Takes a nap of `left_us` at most, unless enough requests are there already.
-    fn gather_requests(&mut self, patience: Patience, left_us: u64) -> io::Result<()> {
-        if self.io.poller.look()? < patience.requests as usize {
-            std::thread::sleep(Duration::from_micros(self.nap.length_us(patience).min(left_us)));
-            self.nap.ended(patience, self.io.poller.look()?);
-        }
-        Ok(())
+        result.map(drop)
     }
 
     /// Tells of what has ended since the last turn began.
@@ -250,7 +206,6 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
                 if state.incoming.is_some() {
                     return self.tell_direct(conn);
                 }
-                self.io.gather.received();
                 self.app.on_data(&mut self.io, conn, &self.buffer[..count]);
             }
             Err(error) if is_not_ready(&error) => {}

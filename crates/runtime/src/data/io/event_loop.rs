@@ -69,7 +69,6 @@ impl EventLoop for Prepared {
             peers,
             msg_ring_works: crate::thread::kernel_version() >= (6, 3),
             accept_paused: false,
-            gather: Gather::default(),
             processor: Processor::new(config.cpu),
             stopping: false,
             call: None,
@@ -84,7 +83,7 @@ impl EventLoop for Prepared {
 
     fn run(self, app: impl CoreApp + Send + 'static) -> std::io::Result<()> {
         let Prepared { io, buffers, bell } = self;
-        Loop { io, buffers, bell, app, follows_call: false }.run()
+        Loop { io, buffers, bell, app }.run()
     }
 }
 
@@ -94,8 +93,6 @@ pub(super) struct Loop<A> {
     buffers: Buffers,
     pub(super) bell: Bell,
     pub(super) app: A,
-    /// The turn is the one behind a call.
-    follows_call: bool,
 }
 
 impl<A: CoreApp + Send + 'static> Loop<A> {
@@ -106,11 +103,9 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         loop {
             self.take_turn();
             let turn = self.end_turn();
-            self.follows_call = false;
             if let Some(call) = self.io.call.take() {
                 self.enter_without_waiting()?;
                 call.make(&mut self);
-                self.follows_call = true;
                 continue;
             }
             match turn {
@@ -135,9 +130,6 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
     /// Everything that happened since the last look.
     pub(super) fn take_turn(&mut self) {
         self.io.now = clock::now();
-        if !self.follows_call {
-            self.io.gather.begin_turn(self.io.now.mono_us);
-        }
         self.reap();
         self.end_quiet_sends();
         while let Some(conn) = self.io.complete_already.pop() {
@@ -157,20 +149,15 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         }
     }
 
+    /// Submits what there is, and waits for the first event.
     fn sleep(&mut self) -> std::io::Result<()> {
-        if self.step_aside()? {
-            return self.enter_without_waiting();
-        }
         if std::mem::take(&mut self.io.must_not_sleep) || !self.app.may_sleep() {
             return self.enter_without_waiting();
         }
-        let timeout = self.time_limit();
-        let (wait, timeout) = match (timeout, self.io.gather.patience()) {
-            (Some(0), _) => (0, None),
-            (_, Some(Patience { requests, us })) => (requests, Some(timeout.unwrap_or(u64::MAX).min(us))),
-            _ => (1, timeout),
+        let result = match self.time_limit() {
+            Some(0) => self.io.enter(0, None),
+            limit_us => self.io.enter(1, limit_us),
         };
-        let result = self.io.enter(wait, timeout);
         self.app.woke();
         result
     }
@@ -186,25 +173,6 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
             io.push(entry.user_data(user_data(Kind::Alarm, ConnId { slot: 0, generation: 0 })));
         }
         Some(deadline.saturating_sub(now_us))
-    }
-
-    /// Lets other threads run that wait for this processor, another core's or a client's, before this core sleeps: they often
-    /// have something for it at once, and a sleep with its waking costs several times as much. Whether they had.
-    ///
-    /// On a contended processor they go first even if this core has new work, so that its next turn has more to do. A core of
-    /// which other cores want nothing saves the system calls.
-    fn step_aside(&mut self) -> std::io::Result<bool> {
-        if !self.io.gather.has_company()
-            || self.io.must_not_sleep
-            || !self.io.processor.may_step_aside(self.io.now.mono_us)
-        {
-            return Ok(false);
-        }
-        self.enter_without_waiting()?;
-        if self.io.processor.is_contended() || !self.io.has_news() {
-            self.io.processor.step_aside();
-        }
-        Ok(self.io.has_news())
     }
 
     /// Submits what there is and takes what is ready, without sleeping; no system call if there is neither.
@@ -250,15 +218,10 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
                 if !cqueue::more(flags) {
                     self.listen_to_bell();
                 }
-                if self.io.peers.hear_bell(self.io.core) {
-                    self.io.gather.heard_other_core();
-                }
+                self.bell.heard();
                 self.wake_app();
             }
-            Kind::Wake => {
-                self.io.gather.heard_other_core();
-                self.wake_app();
-            }
+            Kind::Wake => self.wake_app(),
         }
     }
 
@@ -277,7 +240,6 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
 
     /// A completion of the multishot receive.
     fn received(&mut self, conn: ConnId, result: i32, flags: u32) {
-        self.io.gather.received();
         self.io.conns[conn.slot()].moved.received += result.max(0) as u64;
         let received = cqueue::buffer_select(flags)
             .map(|id| self.buffers.received(id, result.max(0) as usize, cqueue::buffer_more(flags)));

@@ -103,7 +103,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
                 }
             }
             if watch.poller.take_rung() {
-                self.io.peers.hear_bell(self.io.core);
+                self.bell.heard();
                 self.app.on_wake(&mut self.io);
             }
             let turn = self.end_turn();
