@@ -237,6 +237,12 @@ impl Client {
         }
     }
 
+    /// Returns whether bytes of a reply have come, or come within a millisecond.
+    pub fn has_reply(&mut self) -> bool {
+        self.received.len() > self.taken
+            || self.receive(Duration::from_millis(1)).is_ok_and(|count| count > 0)
+    }
+
     /// Reads and parses the next reply.
     pub fn try_read(&mut self) -> Result<Value, ClientError> {
         let bytes = self.read_bytes()?;

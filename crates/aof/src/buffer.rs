@@ -45,7 +45,7 @@ pub struct Buffer {
     pub records: VecDeque<Record>,
     /// The units that go into the next frame.
     body: Vec<u8>,
-    /// How long the last body was. The next one begins with room for as much.
+    /// How long the last body was. The next one begins with room for half as much again.
     last_length: usize,
     /// Whether the body lacks a part of a change, so that it cannot be written yet.
     pub is_open: bool,
@@ -67,7 +67,7 @@ impl Buffer {
 
     fn add_to_body(&mut self, bytes: &[u8]) {
         if self.body.is_empty() {
-            self.body.reserve(self.last_length.min(BODY));
+            self.body.reserve((self.last_length + self.last_length / 2).min(BODY));
         }
         if let (true, Some(db)) = (self.body.is_empty(), self.db) {
             // A frame can be left out of a damaged file, so the next one names its database.

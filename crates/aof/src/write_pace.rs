@@ -1,9 +1,10 @@
 //! Decides whether the disk is quick enough that a core may write to the AOF by itself.
 //!
 //! The clients of that core wait meanwhile. After a slow write, another thread writes for twenty times as long, so that they
-//! wait for a twentieth of the time at most.
+//! wait for a twentieth of the time at most. A core fsyncs only on a quick disk. On a slower one,
+//! [group commit](crate::group_commit) gains more than the wake-ups of other threads cost.
 
-/// A write that takes longer is slow, microseconds.
+/// A write that takes longer is slow, and so are fsyncs that take longer on average; microseconds.
 const QUICK_US: u64 = 1_000;
 const REST_TIMES: u64 = 20;
 const MOST_REST_US: u64 = 60_000_000;
@@ -12,6 +13,8 @@ const MOST_REST_US: u64 = 60_000_000;
 #[derive(Debug, Default)]
 pub struct WritePace {
     rests_until_us: u64,
+    /// A moving average of about eight fsyncs.
+    fsync_us: u64,
 }
 
 impl WritePace {
@@ -23,6 +26,16 @@ impl WritePace {
         }
     }
 
+    /// Notes an fsync of any thread for which replies have waited.
+    pub fn handle_fsync(&mut self, took_us: u64) {
+        self.fsync_us = self.fsync_us - self.fsync_us / 8 + took_us / 8;
+    }
+
+    /// Returns whether cores may fsync, if they may write.
+    pub fn has_quick_fsyncs(&self) -> bool {
+        self.fsync_us <= QUICK_US
+    }
+
     /// Returns whether cores may write.
     pub fn is_quick(&self, now_us: u64) -> bool {
         now_us >= self.rests_until_us
@@ -32,6 +45,16 @@ impl WritePace {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_last_few_fsyncs_decide() {
+        let mut pace = WritePace::default();
+        let phases = [(20, 400), (1, 2_000), (20, 2_000), (20, 400)].map(|(count, took_us)| {
+            (0..count).for_each(|_| pace.handle_fsync(took_us));
+            pace.has_quick_fsyncs()
+        });
+        assert_eq!(phases, [true, true, false, true]);
+    }
 
     #[test]
     fn a_slow_write_is_followed_by_a_rest_that_later_writes_do_not_shorten() {

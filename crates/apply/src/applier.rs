@@ -149,6 +149,8 @@ pub struct Applier {
     window: Window,
     window_bytes: usize,
     window_end: Source,
+    /// How many bytes of the chunk it may still take.
+    window_left: usize,
     schedule: Schedule,
     next_ticket: u64,
     /// What is wrong with the bytes behind the chunk.
@@ -187,6 +189,7 @@ impl Applier {
             moves: 0,
             window: Window::new(Homes::new(rules.cores), rules.cores),
             window_bytes: 0,
+            window_left: 0,
             window_end: Source { db, offset },
             schedule: Schedule::new(Source { db, offset }),
             next_ticket: 0,
@@ -397,6 +400,8 @@ impl Applier {
         let most = if self.imported.is_some() { IMPORT_WINDOW } else { WINDOW };
         while let Some(&frame) = chunk.commands().get(self.next) {
             self.offset = self.base + u64::from(frame.start);
+            self.window_left =
+                (bytes.len() - frame.start as usize).min(most.saturating_sub(self.window_bytes));
             let args = chunk.args(bytes, self.next);
             let taken = match self.renames.meaning(args.get(0)) {
                 // Ringslot writes the original names.
@@ -467,6 +472,7 @@ impl Applier {
                     return Taken::Yes;
                 }
                 let Some(core) = core.or_else(|| self.window.take_all_keys()) else { return Taken::No };
+                self.window.make_room(core, args, self.window_left);
                 self.window.push(core, source, args);
             }
             Place::Everywhere if !self.window.is_empty() => return Taken::No,

@@ -22,7 +22,7 @@ use std::collections::VecDeque;
 const KEPT_FOR_TRANSACTIONS: usize = 1 << 20;
 
 /// A batch begins with room for half as much again as the last ones had, up to this many bytes and units.
-const EXPECTED_BYTES: usize = 64 << 10;
+const EXPECTED_BYTES: usize = 768 << 10;
 const EXPECTED_UNITS: usize = 1024;
 
 /// The log of one core.

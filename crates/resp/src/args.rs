@@ -209,6 +209,11 @@ impl OwnedBatch {
         self.batch.is_empty()
     }
 
+    /// Makes room for so many more bytes of arguments.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.bytes.reserve(bytes);
+    }
+
     /// Appends a command. Big values are shared, and everything else is copied.
     pub fn push(&mut self, args: Args<'_>) {
         self.push_args((0..args.len()).map(|i| (args.get(i), args.shared(i))));

@@ -199,6 +199,7 @@ pub fn assemble(
         let memory = MemoryWatch::new(Arc::clone(&facts.fullness), config);
         let (tls, clear_ports) = (Arc::clone(&tls), ClearPorts::of(config, &facts.core_ports));
         let load_watch = load_watches.next();
+        let processors = (number == 0).then(runtime::free_processors::FreeProcessors::find);
         let make_core = || {
             let mut core = Core::new(setup, crate::core::commands_now());
             core.set_clock(clock);
@@ -213,6 +214,7 @@ pub fn assemble(
             hub,
             log,
             desk,
+            processors,
             order,
             lines,
             memory,

@@ -1,4 +1,4 @@
-//! At light load a core writes the AOF and feeds the replicas by itself. Tests what happens if the disk or a replica stands still then.
+//! As a rule a core writes the AOF and feeds the replicas by itself. Tests what happens if the disk or a replica stands still then.
 
 use ringslot_tests::active_cores::await_active;
 use ringslot_tests::certificates::Authority;
@@ -36,12 +36,41 @@ ssize_t write(int fd, const void *bytes, size_t length) {
 }
 "#;
 
+/// No fsync takes any time. While the file `stall` is there, that of a core waits, until the file `fail` makes it fail.
+const FSYNC_LIBRARY: &str = r#"
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+int fdatasync(int fd) {
+    char thread[17] = "";
+    prctl(PR_GET_NAME, thread);
+    while (!strncmp(thread, "core-", 5) && access(FOLDER "/stall", F_OK) == 0) {
+        close(open(FOLDER "/stalled", O_CREAT | O_WRONLY, 0600));
+        usleep(1000);
+        if (unlink(FOLDER "/fail") == 0) {
+            unlink(FOLDER "/stall");
+            errno = EIO;
+            return -1;
+        }
+    }
+    return 0;
+}
+"#;
+
 struct Disk(TempDir);
 
 impl Disk {
     fn start(setup: Setup) -> (Disk, Server) {
+        Disk::start_with(LIBRARY, setup)
+    }
+
+    fn start_with(source: &str, setup: Setup) -> (Disk, Server) {
         let dir = TempDir::new("stall");
-        let library = preload::compile(&format!("#define FOLDER {:?}{LIBRARY}", dir.path()), dir.path());
+        let library = preload::compile(&format!("#define FOLDER {:?}{source}", dir.path()), dir.path());
         let server = setup.with("appendonly", "yes").env("LD_PRELOAD", &library).start();
         (Disk(dir), server)
     }
@@ -111,6 +140,41 @@ fn what_does_not_depend_on_a_stalled_write_goes_on() {
         let server = server.crash().start_again();
         let mut client = server.client();
         assert_eq!(["busy", "after"].map(|key| client.call(&["GET", key]).text()), [value, "12".into()]);
+    }
+}
+
+#[test]
+fn a_core_answers_no_write_whose_fsync_stalls_or_fails() {
+    for (engine, fails) in [("auto", false), ("auto", true), ("epoll", false), ("epoll", true)] {
+        let setup = Setup::subject(2).with("io-engine", engine).with("appendfsync", "always");
+        let (disk, server) = Disk::start_with(FSYNC_LIBRARY, setup);
+        let (mut writer, mut other) = (server.client(), server.client());
+        await_active(&mut other, 1);
+        other.call(&["SET", "quiet", "1"]).ok();
+        fs::write(disk.0.path().join("stall"), "").expect("our own directory");
+        let mut count = 0;
+        wait::until_ok("a core fsyncs", PATIENCE, || {
+            count += 1;
+            writer.send(&["INCR", "busy"]).expect("it is taken");
+            let mut outcome = || match writer.has_reply() {
+                true => Some(Err(format!("{:?}", writer.try_read()))),
+                false => disk.0.path().join("stalled").exists().then_some(Ok(())),
+            };
+            wait::until(PATIENCE, &mut outcome).expect("one of the two")
+        });
+        assert_eq!(other.call(&["GET", "quiet"]).text(), "1");
+        assert!(!writer.has_reply(), "the write is not on the disk");
+        if fails {
+            fs::write(disk.0.path().join("fail"), "").expect("our own directory");
+            assert_eq!(writer.read_to_close().expect("the end"), b"");
+            wait::until(PATIENCE, || (!other.call(&["SET", "quiet", "2"]).is_error()).then_some(()))
+                .expect("the node has a new AOF");
+        } else {
+            disk.resume();
+            assert_eq!(writer.try_read().expect("a reply").integer(), count);
+        }
+        let server = server.crash().start_again();
+        assert_eq!(server.client().call(&["GET", "busy"]).text(), count.to_string());
     }
 }
 

@@ -18,6 +18,9 @@ const COMMANDS: usize = 8 * COMMANDS_OF_CORE;
 /// Commands that one core runs with all keys of the node, about. Readers wait for less than a millisecond.
 const ALONE: usize = 256;
 
+/// If the first command of a lane has an argument of this length, the lane gets room for its part of the window at once.
+const LONG_ARGUMENT: usize = 1 << 10;
+
 /// Where a command stands in the stream, and the database in which it runs.
 #[derive(Clone, Copy, Debug)]
 pub struct Source {
@@ -124,6 +127,14 @@ impl Window {
     pub fn begin_transaction(&mut self, core: u8) {
         self.used |= 1 << core;
         self.lanes[usize::from(core)].has_transactions = true;
+    }
+
+    /// Saves the copies of a lane that grows by doubling. The window will have about `bytes` more, from this command on.
+    pub fn make_room(&mut self, core: u8, args: Args<'_>, bytes: usize) {
+        let commands = &mut self.lanes[usize::from(core)].commands;
+        if commands.is_empty() && args.iter().any(|arg| arg.len() >= LONG_ARGUMENT) {
+            commands.reserve(bytes / self.homes.holders().count_ones() as usize);
+        }
     }
 
     /// Adds a command for a core.

@@ -111,14 +111,19 @@ impl DataFile {
     /// Appends bytes. If that fails half-way, the half is cut off again, so that the file stays a row of whole writes. If
     /// the cut fails, too, the next append or sync begins with it.
     pub fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.append_parts(&[bytes])
+    }
+
+    /// Does the same as [`DataFile::append`] with one system call for each part. A failure cuts off all of them.
+    pub fn append_parts(&mut self, parts: &[&[u8]]) -> io::Result<()> {
         self.cut_rest()?;
-        if let Err(error) = self.file.append(bytes) {
+        if let Err(error) = parts.iter().try_for_each(|part| self.file.append(part)) {
             self.has_rest = true;
             // The error to tell of is the first one.
             let _ = self.cut_rest();
             return Err(error);
         }
-        self.length += bytes.len() as u64;
+        self.length += parts.iter().map(|part| part.len() as u64).sum::<u64>();
         Ok(())
     }
 

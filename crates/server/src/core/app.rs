@@ -45,6 +45,7 @@ use replication::HeldReplies;
 use resp::{Protocol, Reply};
 use runtime::control::Socket;
 use runtime::data::{CloseReason, ConnId, CoreApp, Io, Peer, Sent, Turn};
+use runtime::free_processors::FreeProcessors;
 use runtime::mailbox::{Receiver, Refused, Sender};
 use runtime::mesh::Endpoints;
 use std::collections::{HashMap, VecDeque};
@@ -53,8 +54,6 @@ use std::sync::Arc;
 
 /// Requests taken from one peer in a turn.
 const REQUESTS_A_TURN: usize = 64;
-/// So many commands in one piece count as a pipeline. Fewer are what one call of a client's library sends, such as a transaction.
-const PIPELINE: u64 = 8;
 /// Messages for the control plane from which on writes and messages of clients wait.
 const CONTROL_KEPT: usize = 64;
 /// How long a stop waits for batches and replies that are under way, microseconds.
@@ -76,8 +75,10 @@ pub struct App {
     pub hub: Sender<ToHub>,
     /// Takes the core's changes, for replicas and the AOF.
     pub log: Arc<LogInbox>,
-    /// Where the core does that by itself, at light load.
+    /// Where the core does that by itself, as far as `State::load` allows.
     pub desk: Arc<Desk>,
+    /// Tells whether a processor is free for the threads that do it otherwise. Only core 0 has this.
+    pub processors: Option<FreeProcessors>,
     /// The order that all cores follow, and its numbers (rule R1).
     pub order: Arc<Order>,
     /// One line a core (rule R11).
@@ -142,7 +143,7 @@ pub struct State {
     snapshot_pace: SnapshotPace,
     /// When this core releases the free pages of its thread.
     page_release: PageRelease,
-    /// Whether this core has time for the work at the desk.
+    /// How much work this core does at the desk.
     load: Load,
 }
 
@@ -595,11 +596,7 @@ impl App {
             self.state.snapshot_pace.note_received(io.now().mono_us);
             self.begin();
             self.follow();
-            let before = self.core.parsed();
             self.core.handle_received(node_conn(conn), bytes);
-            if self.core.parsed() - before >= PIPELINE {
-                io.note_pipeline(conn);
-            }
         }
     }
 
@@ -684,7 +681,7 @@ impl CoreApp for App {
             if !self.desk.has_stand_in(io.core()) {
                 let awake = runtime::thread::awake();
                 io.note_awake(awake, usize::from(self.core.active_cores()) == self.mesh.cores());
-                self.state.load.note_awake(now.mono_us, awake.ran_us + awake.waited_us);
+                self.review_desk_work(now.mono_us, awake);
                 self.load_watch.iter_mut().for_each(|watch| watch.note_tick(awake));
                 self.core.set_awake(awake.ran_us, awake.waited_us);
                 self.core.set_in_kernel(awake.system_us);

@@ -36,6 +36,8 @@ pub enum Bug {
     RepliesBeforeWrite,
     /// A core that writes the AOF by itself lets the replies leave first.
     CoreRepliesBeforeWrite,
+    /// With `appendfsync always`, a core that writes the AOF by itself leaves the fsync out.
+    CoreSkipsFsync,
     /// A replica leaves out the commands of its primary that it cannot apply.
     SkipsCommands,
     /// The target of a move answers before it tells of its new slot, and its successor does not look for the slot.

@@ -585,6 +585,17 @@ mod canary {
     }
 
     #[test]
+    fn a_core_that_leaves_out_its_fsync_is_noticed() {
+        let with_always = (2..1_000).step_by(4);
+        assert_found(
+            Bug::CoreSkipsFsync,
+            with_always,
+            |seed| fleet::run_disk(seed, DISK_S),
+            &["is not on the disk"],
+        );
+    }
+
+    #[test]
     fn a_manifest_that_names_a_missing_file_is_noticed() {
         let run = |seed| fleet::run_disk(seed, DISK_S);
         // The first seed here is known to find it.

@@ -56,6 +56,7 @@ impl Lender {
             self.replication.lend_feeds(&mut loan.feeds);
             self.log.swap_stream(&mut loan.stream);
             loan.has_aof = self.storage.swap_appender(&mut loan.appender);
+            loan.syncs = self.storage.always_fsyncs();
             loan.threshold_ms = self.env.config().latency_monitor_threshold();
         };
         self.is_lent.set(may_lend && self.log.desk().lend(self.storage.has_aof(), fill));

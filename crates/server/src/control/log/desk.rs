@@ -5,7 +5,7 @@
 //!     hub:   .. lend | sleeps ................................................................ | take_back ..
 //! ```
 //!
-//! So a write at light load wakes one thread, and not four.
+//! So a write wakes one thread, and not four. `core/load.rs` decides how much a core does here.
 //!
 //! 1. While a task of the hub runs, nothing is lent (`hub/lender.rs`). The hub finds its own state, as far as the cores have brought it.
 //! 2. A core does only what cannot fail or wait. Anything else it leaves as it is, and calls the hub.
@@ -28,8 +28,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 
-/// A batch with more bytes goes to the hub. This is also the most that one send takes, which is less than the hub's.
-const MOST_BYTES: usize = 64 << 10;
+/// The most bytes of one send to a replica, which is less than the hub's.
+const MOST_SENT: usize = 64 << 10;
 /// A core gets a stand-in if the hub finds it in a write that has taken so many microseconds.
 const STALLED_US: u64 = 5_000;
 
@@ -39,6 +39,8 @@ pub struct Desk {
     /// Whether something is lent, and whether a core has to write or to send. Both change under the lock.
     is_open: AtomicBool,
     has_work: AtomicBool,
+    /// Whether the cores would do the fsyncs of `appendfsync always`.
+    has_offer: AtomicBool,
     pub(super) release: Arc<Release>,
     reliefs: Vec<Relief>,
     node: Arc<NodeFacts>,
@@ -49,6 +51,8 @@ pub struct Loan {
     pub stream: Stream,
     pub appender: Appender,
     pub has_aof: bool,
+    /// Whether each write is followed by an fsync, for which replies wait.
+    pub syncs: bool,
     pub feeds: Vec<Feed>,
     /// The value of `latency-monitor-threshold`.
     pub threshold_ms: u64,
@@ -103,6 +107,7 @@ impl Desk {
                 stream,
                 appender,
                 has_aof: false,
+                syncs: false,
                 feeds: Vec::new(),
                 threshold_ms: 0,
                 is_used: false,
@@ -119,6 +124,7 @@ impl Desk {
             state: Mutex::new(state),
             is_open: false.into(),
             has_work: false.into(),
+            has_offer: false.into(),
             release: Arc::new(Release::new(Arc::clone(lines), cores)),
             reliefs,
             node: Arc::clone(node),
@@ -202,8 +208,13 @@ impl Desk {
     }
 
     /// Notes how long the thread of the AOF has taken to write frames.
-    pub fn note_write(&self, took_us: u64) {
-        self.lock().pace.handle_write(took_us, mono_us());
+    pub fn note_write(&self, written: &Written) {
+        written.note_pace(&mut self.lock().pace, mono_us());
+    }
+
+    /// Returns whether the cores are to do the fsyncs of `appendfsync always`.
+    pub fn takes_fsyncs(&self) -> bool {
+        self.has_offer.load(Ordering::Relaxed) && self.lock().pace.has_quick_fsyncs()
     }
 
     /// Gives a core a stand-in if the disk holds it up.
@@ -231,9 +242,15 @@ impl Desk {
         self.reliefs[core].has_stand_in()
     }
 
-    /// Merges the batches of a turn. Gives back the first one that the hub has to merge, and leaves those behind it.
-    pub fn hand_in(&self, first: Sealed, rest: impl Iterator<Item = Sealed>) -> Option<Sealed> {
-        let is_for_hub = |sealed: &Sealed| sealed.bytes.len() > MOST_BYTES || !sealed.is_plain();
+    /// Sets whether the cores would do the fsyncs of `appendfsync always`. That holds from the hub's next loan on.
+    pub fn offer_fsyncs(&self, has_offer: bool) {
+        self.has_offer.store(has_offer, Ordering::Relaxed);
+    }
+
+    /// Merges the batches of a turn that have less than `bytes`. Gives back the first one that the hub has to merge, and leaves
+    /// those behind it.
+    pub fn hand_in(&self, first: Sealed, rest: impl Iterator<Item = Sealed>, bytes: usize) -> Option<Sealed> {
+        let is_for_hub = |sealed: &Sealed| sealed.bytes.len() >= bytes || !sealed.is_plain();
         if !self.is_open.load(Ordering::Relaxed) || is_for_hub(&first) {
             return Some(first);
         }
@@ -281,7 +298,8 @@ impl Desk {
         state.is_unwritten = false;
         let with_core = Files::WithCore { core, since_us: mono_us() };
         let Files::Here(files) = std::mem::replace(&mut state.files, with_core) else { return None };
-        let (batch, desk) = (state.loan.appender.poll_batch(false, files.is_synced()), Arc::clone(self));
+        let syncs = state.loan.syncs && !is_planted(Bug::CoreSkipsFsync);
+        let (batch, desk) = (state.loan.appender.poll_batch(syncs, files.is_synced()), Arc::clone(self));
         match batch.as_ref().filter(|_| is_planted(Bug::CoreRepliesBeforeWrite)) {
             Some(batch) => drop(self.release.show_written(batch.covered.end.number)),
             None => self.unlock(state),
@@ -294,8 +312,8 @@ impl Desk {
         let written = batch.map(|batch| write_batch(&mut files, batch));
         let (mut state, now_us) = (self.lock(), mono_us());
         if let Some(written) = &written {
-            written.note_latency(&self.node, state.loan.threshold_ms, false);
-            state.pace.handle_write(written.took_us.0, now_us);
+            written.note_latency(&self.node, state.loan.threshold_ms, written.rest.syncs);
+            written.note_pace(&mut state.pace, now_us);
         }
         let goes_on = state.is_lent && state.loan.has_aof && state.pace.is_quick(now_us);
         match written {
@@ -307,15 +325,16 @@ impl Desk {
                 state.files = Files::Here(files);
                 return self.call_hub(state);
             }
-            Some(Written { rest: Batch { records, covered, .. }, .. }) => {
+            Some(Written { rest: Batch { records, covered, syncs, .. }, .. }) => {
                 let appender = &mut state.loan.appender;
                 appender.handle_unwritten(records, covered);
-                appender.handle_written(covered, false);
+                appender.handle_written(covered, syncs);
                 appender.rewrites.size = files.size().unwrap_or(appender.rewrites.size);
             }
             None => {}
         }
         state.files = Files::Here(files);
+        // With `syncs`, all that is written is fsynced, too.
         let waiting = self.release.show_written(state.loan.appender.covered().end.number);
         self.unlock(state);
         self.release.wake(waiting.filter(|&other| other != core));
@@ -332,7 +351,7 @@ impl Desk {
         if let Some(backlog) = stream.history.backlog() {
             for Feed { next, outlet, .. } in feeds.iter_mut() {
                 while let bytes @ [_, ..] = backlog.read(*next) {
-                    let Some(sent) = outlet.write(&bytes[..bytes.len().min(MOST_BYTES)]) else {
+                    let Some(sent) = outlet.write(&bytes[..bytes.len().min(MOST_SENT)]) else {
                         is_blocked = true;
                         break;
                     };

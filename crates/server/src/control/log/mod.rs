@@ -6,7 +6,7 @@
 //!           <--Lines-- InSync <-- the stream, what the copies hold                  (sync_commit.rs)
 //! ```
 //!
-//! Only this folder changes the stream (`history.rs` has its ids), and only `release.rs` lets replies leave. At light load the
+//! Only this folder changes the stream (`history.rs` has its ids), and only `release.rs` lets replies leave. As a rule the
 //! cores do all this by themselves (`desk.rs`). The decisions are those of [`Stream`], [`Gather`] and [`CommitPoint`].
 
 mod desk;

@@ -5,6 +5,7 @@ use super::{shell, App};
 use node::Replies;
 use relay::frames::{self, Kind};
 use runtime::data::Io;
+use runtime::thread::Awake;
 
 impl App {
     /// Hands over what the core changed, as far as there is room; what it keeps it counts.
@@ -12,13 +13,24 @@ impl App {
         if let Some(first) = self.core.poll_sealed() {
             let App { core, desk, log, bell, state, .. } = self;
             let (id, mut rest) = (core.id(), std::iter::from_fn(|| core.poll_sealed()));
-            let for_hub = if state.load.is_busy() { Some(first) } else { desk.hand_in(first, &mut rest) };
+            let for_hub = desk.hand_in(first, &mut rest, state.load.desk_bytes());
             let left = for_hub.and_then(|first| log.push(std::iter::once(first).chain(rest), id, bell));
             left.into_iter().for_each(|sealed| core.unpoll_sealed(sealed));
         }
         if self.state.held_replies.count() > 0 {
             // The next fsync may wait for these replies, and has to find their changes.
             self.lines.tell_of_held_replies();
+        }
+    }
+
+    /// At a tick: decides how much this core does at the desk until the next one.
+    pub(super) fn review_desk_work(&mut self, now_us: u64, awake: Awake) {
+        let App { core, desk, processors, state, .. } = self;
+        let (is_first, awake_us) = (core.id() == 0, awake.ran_us + awake.waited_us);
+        let free = || processors.as_mut().map_or(0.0, |processors| processors.since_last_call(now_us));
+        state.load.handle_tick(now_us, awake_us, is_first && core.active_cores() == 1, free);
+        if is_first {
+            desk.offer_fsyncs(state.load.takes_fsyncs());
         }
     }
 
@@ -48,8 +60,9 @@ impl App {
         }
         let (before, last) =
             (self.state.held_replies.count(), self.lines.replies_wait().then(|| self.order.now()));
-        let mut moment = None;
+        let (mut moment, mut count) = (None, 0);
         while let Some(replies) = self.core.poll_replies() {
+            count += 1;
             match last {
                 _ if replies.shown.needs_sync_commit() => self.confirm(io, replies, &mut moment),
                 Some(last) => {
@@ -64,7 +77,9 @@ impl App {
         if !self.state.unconfirmed.is_empty() {
             self.send_confirmed(io);
         }
-        if let new @ 1.. = self.state.held_replies.count() - before {
+        let new = self.state.held_replies.count() - before;
+        self.state.load.note_replies(count, new);
+        if new > 0 {
             self.send_committed_replies(io);
             self.lines.add_held_replies(self.state.held_replies.count().min(new));
         }

@@ -1,7 +1,7 @@
 //! Writes one batch to the files of the AOF. The thread of the AOF does that, or a core at the log's desk. All calls block.
 
 use super::files::{AofFiles, Failure};
-use aof::{Batch, Record};
+use aof::{Batch, Record, WritePace};
 use commands::facts::NodeFacts;
 use commands::LatencyEvent;
 use runtime::clock::{mono_us, unix_ms};
@@ -20,6 +20,14 @@ pub struct Written {
 }
 
 impl Written {
+    /// Tells the pace of the disk how long this batch has taken, which has ended at `now_us`.
+    pub fn note_pace(&self, pace: &mut WritePace, now_us: u64) {
+        pace.handle_write(self.took_us.0, now_us);
+        if self.rest.syncs {
+            pace.handle_fsync(self.took_us.1);
+        }
+    }
+
     /// Tells the latency monitor how long the writes have taken, and the fsync if replies wait for each one.
     pub fn note_latency(&self, node: &NodeFacts, threshold_ms: u64, always_fsyncs: bool) {
         if threshold_ms == 0 {

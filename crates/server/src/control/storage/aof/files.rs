@@ -30,8 +30,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The most bytes that are kept for the next frame after a large one.
-const FRAME_KEPT: usize = 8 << 20;
+/// A body up to this size is copied behind its line. For a larger one, a second write takes less time than the copy.
+const MOST_COPIED: usize = 64 << 10;
 
 /// The files of an AOF that is being written.
 pub struct AofFiles {
@@ -245,7 +245,12 @@ impl AofFiles {
 
     /// Appends a frame of whole units. `offset` is the offset of the replication stream after them.
     pub fn append(&mut self, body: &[u8], offset: u64) -> Result<(), Failure> {
-        self.append_with(|synced, frame| frames::append(body, offset, synced, frame))
+        if body.len() <= MOST_COPIED {
+            return self.append_with(|synced, frame| frames::append(body, offset, synced, frame));
+        }
+        let open = self.open()?;
+        let line = frames::line(body, offset, open.synced);
+        Ok(open.file.append_parts(&[line.as_ref().map_or(&[], |line| line), body])?)
     }
 
     /// Appends the name that the history has from here on.
@@ -260,7 +265,6 @@ impl AofFiles {
         write(open.synced, &mut frame);
         let result = open.file.append(&frame);
         frame.clear();
-        frame.shrink_to(FRAME_KEPT);
         self.frame = frame;
         Ok(result?)
     }

@@ -5,7 +5,7 @@
 //!     rewrite.rs: a cut --> next increment;  the cores' parts --> RDB file --> new base, old files go
 //! ```
 //!
-//! Replies wait for the commit point (rule R9). At light load the cores write by themselves, at the log's desk. [`Appender`] has the rules for an
+//! Replies wait for the commit point (rule R9). As a rule the cores write by themselves, at the log's desk. [`Appender`] has the rules for an
 //! AOF that begins or fails.
 
 pub mod base;

@@ -204,7 +204,16 @@ impl Storage {
 
     /// Returns whether the files go to the desk when nothing is to be written. A write may have to wait for an fsync that runs.
     fn leaves_files(&self, fsyncs: &Fsyncs) -> bool {
-        self.durability() == Durability::Written && !fsyncs.is_running() && !self.is_copy()
+        self.suits_cores() && !fsyncs.is_running() && !self.is_copy()
+    }
+
+    /// Returns whether a core can do all that replies wait for.
+    fn suits_cores(&self) -> bool {
+        match self.durability() {
+            Durability::Written => true,
+            Durability::Fsynced => self.log.desk().takes_fsyncs(),
+            Durability::Memory => false,
+        }
     }
 
     /// Returns whether cores may append to the AOF by themselves, if there is one.
@@ -214,7 +223,7 @@ impl Storage {
                 aof.appender.is_settled()
                     && !aof.is_single
                     && self.env.lines.replies_wait()
-                    && self.durability() == Durability::Written
+                    && self.suits_cores()
             })
     }
 
@@ -246,7 +255,7 @@ impl Storage {
         let write = move || {
             let written = write_batch(&mut files, batch);
             written.note_latency(&node, threshold_ms, always_fsyncs);
-            desk.into_iter().for_each(|desk| desk.note_write(written.took_us.0));
+            desk.into_iter().for_each(|desk| desk.note_write(&written));
             let (at_us, held_replies) = (mono_us(), lines.held_replies());
             let is_released = written.failure.is_none() && promise.is_some_and(Promise::keep);
             Done { files, written, at_us, held_replies, is_released }
@@ -280,7 +289,8 @@ impl Storage {
         }
     }
 
-    fn always_fsyncs(&self) -> bool {
+    /// Returns whether an fsync follows each write.
+    pub fn always_fsyncs(&self) -> bool {
         self.env.config().appendfsync() == AppendFsync::Always
     }
 
