@@ -24,7 +24,7 @@ mypy=("$linters/bin/mypy" --cache-dir="$linters/mypy" --python-executable="$pyth
 MYPYPATH=tests/deploy "${mypy[@]}" tests/kernels
 # Celery comes without types.
 "${mypy[@]}" --ignore-missing-imports tests/clients/soak
-# Only `make bench` installs NumPy and what runs the model.
+# Only the benchmarks install NumPy and what runs the model.
 "${mypy[@]}" --ignore-missing-imports benches/python
 
 deny="$(scripts/install/linter.sh "$peers" "cargo-deny:$deny_package")"

@@ -29,6 +29,7 @@ mod cost {
     pub mod vectors;
 }
 mod latency {
+    pub mod clients;
     pub mod fixed_rates;
     pub mod stalls;
     pub mod turns;
@@ -59,6 +60,7 @@ pub use cost::types::TYPES;
 #[derive(clap::Parser)]
 #[command(bin_name = "benches/run", infer_long_args = true, args_override_self = true)]
 pub enum Measurement {
+    Clients(latency::clients::Options),
     Compare(cost::compare::Options),
     Shipped(cost::shipped::Options),
     Jobs(cost::jobs::Options),
@@ -99,6 +101,7 @@ impl Measurement {
     /// Measures and prints the results.
     pub fn run(self) -> Outcome {
         match self {
+            Measurement::Clients(options) => latency::clients::run(options),
             Measurement::Compare(options) => cost::compare::run(options),
             Measurement::Shipped(options) => cost::shipped::run(options),
             Measurement::Jobs(options) => cost::jobs::run(options),

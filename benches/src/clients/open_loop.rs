@@ -46,6 +46,7 @@ impl<'a, R: Requests> Load<'a, R> {
         let connect = |_| {
             let stream = TcpStream::connect(("127.0.0.1", port)).expect("the server accepts");
             stream.set_nodelay(true).expect("a TCP socket");
+            stream.set_read_timeout(Some(PATIENCE)).expect("the time is not zero");
             stream
         };
         let (streams, open) = ((0..clients).map(connect).collect(), vec![VecDeque::new(); clients]);
@@ -69,19 +70,25 @@ impl<'a, R: Requests> Load<'a, R> {
         let patience = Timespec::try_from(patience).expect("a short time");
         let ready = rustix::io::retry_on_intr(|| poll(&mut polled, Some(&patience))).expect("open sockets");
         assert!(ready > 0 || deadline.is_some(), "the server answers no client");
-        for (&client, _) in waiting.iter().zip(&polled).filter(|(_, polled)| !polled.revents().is_empty()) {
-            let length = (&self.streams[client]).read(&mut self.buffer).expect("a reply");
-            assert!(length > 0, "the server has closed a connection");
-            let mut bytes = &self.buffer[..length];
-            while !bytes.is_empty() {
-                let (due, missing) = self.open[client].front_mut().expect("each reply has a request");
-                let length = bytes.len().min(missing.len());
-                assert!(bytes[..length] == missing[..length], "a wrong reply: {}", quoted(bytes, 200));
-                (bytes, *missing) = (&bytes[length..], &missing[length..]);
-                if missing.is_empty() {
-                    self.waits.push(due.elapsed());
-                    self.open[client].pop_front();
-                }
+        let are_ready: Vec<bool> = polled.iter().map(|polled| !polled.revents().is_empty()).collect();
+        for (&client, _) in waiting.iter().zip(are_ready).filter(|&(_, is_ready)| is_ready) {
+            self.read(client);
+        }
+    }
+
+    /// Reads once from a client's socket, and waits if nothing has come.
+    fn read(&mut self, client: usize) {
+        let length = (&self.streams[client]).read(&mut self.buffer).expect("a reply");
+        assert!(length > 0, "the server has closed a connection");
+        let mut bytes = &self.buffer[..length];
+        while !bytes.is_empty() {
+            let (due, missing) = self.open[client].front_mut().expect("each reply has a request");
+            let length = bytes.len().min(missing.len());
+            assert!(bytes[..length] == missing[..length], "a wrong reply: {}", quoted(bytes, 200));
+            (bytes, *missing) = (&bytes[length..], &missing[length..]);
+            if missing.is_empty() {
+                self.waits.push(due.elapsed());
+                self.open[client].pop_front();
             }
         }
     }
@@ -113,6 +120,21 @@ pub fn closed_loop(
         load.receive(None);
     }
     load.waits.len() as f64 / start.elapsed().as_secs_f64()
+}
+
+/// Does the same as [`closed_loop`] with two system calls a request, so that the server is more likely the limit: it reads the
+/// replies in a fixed order. Returns all waits.
+pub fn in_rotation(port: u16, requests: &impl Requests, time: Duration) -> Vec<Duration> {
+    let (mut load, start) = (Load::connect(port, CLIENTS, requests), Instant::now());
+    while start.elapsed() < time {
+        for client in 0..CLIENTS {
+            while !load.open[client].is_empty() {
+                load.read(client);
+            }
+            load.send(client, Instant::now());
+        }
+    }
+    load.finish()
 }
 
 /// Connects clients. Returns a function that lets them send so many requests in turns, each after the reply to the one before.

@@ -15,6 +15,16 @@ const BATCH_BYTES: usize = 256 << 10;
 /// How long one run of redis-benchmark may take by default.
 pub const TIMEOUT: Duration = Duration::from_secs(1800);
 
+/// The results of one run of redis-benchmark.
+pub struct Figures {
+    /// The server's CPU time for one operation.
+    pub cpu_us: f64,
+    /// Operations a second.
+    pub rate: f64,
+    pub p50_ms: f64,
+    pub p99_ms: f64,
+}
+
 /// A server, and what redis-benchmark needs to put load on it.
 pub struct Target {
     pub server: Server,
@@ -74,12 +84,23 @@ impl Target {
 
     /// Sends a load. Returns the server's microseconds for one operation, the operations a second, and their p99 in ms.
     pub fn run(&self, load: &Load) -> [f64; 3] {
+        let Figures { cpu_us, rate, p99_ms, .. } = self.measure(load);
+        [cpu_us, rate, p99_ms]
+    }
+
+    /// Sends a load, and returns all its figures.
+    pub fn measure(&self, load: &Load) -> Figures {
         let (cpu_us, csv) = cpu_us_of(&self.server, || self.spawn(load).output(self.timeout));
         let csv = csv.expect("redis-benchmark ends in time");
         // The first column is the command, which may have commas. So the columns are counted from the end.
         let column =
             |at| csv.rsplit(',').nth(at).and_then(|cell| cell.trim_matches('"').parse().ok()).expect(&csv);
-        [cpu_us / load.operations as f64, column(6), column(1)]
+        Figures {
+            cpu_us: cpu_us / load.operations as f64,
+            rate: column(6),
+            p50_ms: column(3),
+            p99_ms: column(1),
+        }
     }
 }
 

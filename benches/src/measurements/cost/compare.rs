@@ -12,7 +12,7 @@ use ringslot_tests::nodes::own_all_slots;
 use ringslot_tests::program::Kind;
 use ringslot_tests::server::Setup;
 
-/// CPU time per operation under 30 loads; this is `make bench`
+/// CPU time per operation under 30 loads
 ///
 /// Each measurement has a new server on one processor. redis-benchmark, and a replica if the load has one, run on another. The
 /// figure is the user and system time of all threads of the server, divided by the operations: the median of the rounds. The
