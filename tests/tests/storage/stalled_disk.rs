@@ -149,6 +149,7 @@ fn a_core_answers_no_write_whose_fsync_stalls_or_fails() {
         let setup = Setup::subject(2).with("io-engine", engine).with("appendfsync", "always");
         let (disk, server) = Disk::start_with(FSYNC_LIBRARY, setup);
         let (mut writer, mut other) = (server.client(), server.client());
+        other.call(&["DEBUG", "ACTIVE-CORES", "1"]).ok();
         await_active(&mut other, 1);
         other.call(&["SET", "quiet", "1"]).ok();
         fs::write(disk.0.path().join("stall"), "").expect("our own directory");
