@@ -247,6 +247,16 @@ fn replies_do_not_wait_for_work_that_ends_when_more_comes() {
 }
 
 #[test]
+fn a_sleep_for_many_events_ends_although_only_one_comes() {
+    for engine in engines() {
+        let server = Server::start(Options::of(engine));
+        let mut stream = server.connect();
+        stream.write_all(b"g").unwrap();
+        (0..100).for_each(|_| echo(&mut stream, b"are you there?"));
+    }
+}
+
+#[test]
 fn a_slot_is_used_again_under_another_name() {
     for engine in engines() {
         let server = Server::start(Options::of(engine));

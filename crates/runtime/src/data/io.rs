@@ -193,6 +193,8 @@ pub struct RingIo {
     accept_paused: bool,
     /// The application wants few bytes of each connection in a turn.
     is_sparing: bool,
+    /// For how many events the sleep behind this turn waits, and for how many microseconds at most.
+    gathers: Option<(u32, u64)>,
     processor: Processor,
     stopping: bool,
     call: Option<Call>,
@@ -400,6 +402,10 @@ impl Io for RingIo {
 
     fn call(&mut self, call: Call) {
         self.call = Some(call);
+    }
+
+    fn gather(&mut self, events: u32, most_us: u64) {
+        self.gathers = Some((events, most_us));
     }
 
     fn note_awake(&mut self, awake: Awake, are_all_active: bool) {

@@ -300,6 +300,9 @@ pub trait Io {
     /// follows the call. A turn asks for one call at most.
     fn call(&mut self, call: Call);
 
+    /// Allows the sleep behind this turn to go on until so many events are there, for `most_us` at most. Only a ring can do that.
+    fn gather(&mut self, _events: u32, _most_us: u64) {}
+
     /// Tells how long this core's thread has run and waited so far. To be called some times a second: the thread is pinned
     /// only while all cores of the node are active, and it need not share its processor.
     fn note_awake(&mut self, awake: crate::thread::Awake, are_all_active: bool);

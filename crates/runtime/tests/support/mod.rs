@@ -5,7 +5,8 @@
 //! `p` no new connections until it sends more; `h` the socket is handed over; `a` the same, but the core adopts it again
 //! and echoes; `w` echo, and after each piece the core
 //! works until something else happens; `m` each further byte is answered with an event that says how many bytes have moved
-//! on the first connection; `l` one byte `!` as the last send, without a close; `s` the same by `shutdown_write`.
+//! on the first connection; `l` one byte `!` as the last send, without a close; `s` the same by `shutdown_write`; `g` echo, and the
+//! core may sleep for many events from then on.
 #![allow(dead_code)]
 
 use runtime::clock::Now;
@@ -61,6 +62,7 @@ pub struct Echo {
     had_any: bool,
     vectored: bool,
     works: bool,
+    gathers: bool,
     first: Option<ConnId>,
 }
 
@@ -100,7 +102,8 @@ impl CoreApp for Echo {
             bytes = &bytes[1..];
         }
         match client.mode {
-            Some(mode @ (b'e' | b'w')) => {
+            Some(mode @ (b'e' | b'w' | b'g')) => {
+                self.gathers |= mode == b'g';
                 self.works |= mode == b'w' && !bytes.is_empty();
                 client.out.extend_from_slice(bytes);
                 if client.out.len() > HIGH_WATER && !client.paused {
@@ -259,6 +262,9 @@ impl CoreApp for Echo {
             }
             return Turn::MoreWork;
         }
+        if self.gathers {
+            io.gather(64, 400);
+        }
         match self.stopping {
             true => Turn::Stop,
             false => Turn::Idle { deadline: None },
@@ -360,6 +366,7 @@ impl Server {
             had_any: false,
             vectored: options.vectored,
             works: false,
+            gathers: false,
             first: None,
         };
         let plane = DataPlane::start(options.engine, vec![CoreSpec { config, app }]).unwrap();

@@ -24,6 +24,7 @@ mod sync_commit;
 
 use super::active_cores::LoadWatch;
 use super::encrypted::{End, Handshakes, Link, Links};
+use super::gather::{Gather, GATHER_US};
 use super::lines::Lines;
 use super::load::Load;
 use super::memory_ledger::MemoryAccount;
@@ -145,6 +146,8 @@ pub struct State {
     page_release: PageRelease,
     /// How much work this core does at the desk.
     load: Load,
+    /// Whether this core sleeps for several pipelines.
+    gather: Gather,
 }
 
 /// What a connection needs on the core to which it moves.
@@ -542,6 +545,19 @@ impl App {
         watch.note_turn(core, io, has_backlog, || desk.has_stand_in(me))
     }
 
+    #[inline]
+    fn idle_turn(&self, io: &mut dyn Io) -> Turn {
+        let State { gather, held_replies, unconfirmed, .. } = &self.state;
+        let connections = || self.lines.connections() + self.lines.handshakes();
+        if let Some(requests) = gather.requests(io.now().mono_us, connections) {
+            // What releases the replies that are held is a single event.
+            if held_replies.count() == 0 && unconfirmed.is_empty() {
+                io.gather(requests, GATHER_US);
+            }
+        }
+        Turn::Idle { deadline: self.next_wait(io) }
+    }
+
     fn stop_turn(&mut self, io: &dyn Io, since_us: u64, runnable: bool) -> Turn {
         let me = usize::from(self.core.id());
         self.lines.set_unfinished(me, self.unfinished().filter(|_| !runnable));
@@ -596,7 +612,9 @@ impl App {
             self.state.snapshot_pace.note_received(io.now().mono_us);
             self.begin();
             self.follow();
+            let before = self.core.parsed();
             self.core.handle_received(node_conn(conn), bytes);
+            self.state.gather.handle_received(conn.slot(), self.core.parsed() - before, io.now().mono_us);
         }
     }
 
@@ -609,6 +627,7 @@ impl App {
 
 impl CoreApp for App {
     fn on_accept(&mut self, io: &mut dyn Io, conn: ConnId, peer: Peer) {
+        self.state.gather.handle_connected(io.now().mono_us);
         if self.handshakes.count() > 0 {
             self.make_room_for_connection(io);
         }
@@ -781,7 +800,7 @@ impl CoreApp for App {
             Some(since_us) => self.stop_turn(io, since_us, runnable),
             None if self.core.has_pushes() || self.core.is_due_in_order() => Turn::MoreWork,
             None if more || writes || sleeps || was_behind && !self.is_control_behind() => Turn::MoreWork,
-            None => Turn::Idle { deadline: self.next_wait(io) },
+            None => self.idle_turn(io),
         }
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod active_cores;
 mod app;
 pub(crate) mod encrypted;
+mod gather;
 pub(crate) mod lines;
 mod load;
 mod memory_ledger;

@@ -69,6 +69,7 @@ impl EventLoop for Prepared {
             peers,
             msg_ring_works: crate::thread::kernel_version() >= (6, 3),
             accept_paused: false,
+            gathers: None,
             processor: Processor::new(config.cpu),
             stopping: false,
             call: None,
@@ -120,6 +121,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
     }
 
     pub(super) fn end_turn(&mut self) -> Turn {
+        self.io.gathers = None;
         let turn = self.app.end_of_turn(&mut self.io);
         self.io.end_rests();
         self.buffers.publish();
@@ -149,14 +151,17 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         }
     }
 
-    /// Submits what there is, and waits for the first event.
+    /// Submits what there is, and waits for the first event, or for as many as the application has allowed.
     fn sleep(&mut self) -> std::io::Result<()> {
         if std::mem::take(&mut self.io.must_not_sleep) || !self.app.may_sleep() {
             return self.enter_without_waiting();
         }
-        let result = match self.time_limit() {
-            Some(0) => self.io.enter(0, None),
-            limit_us => self.io.enter(1, limit_us),
+        let result = match (self.time_limit(), self.io.gathers) {
+            (Some(0), _) => self.io.enter(0, None),
+            (limit_us, Some((events, most_us))) => {
+                self.io.enter(events, Some(limit_us.unwrap_or(most_us).min(most_us)))
+            }
+            (limit_us, None) => self.io.enter(1, limit_us),
         };
         self.app.woke();
         result
