@@ -13,9 +13,9 @@ const PERIOD_US: u64 = 1 << 14;
 const FEWEST_CLIENTS: u64 = 24;
 /// The core waits for one in so many clients. The others keep the clients busy during its turn.
 const PART: u64 = 3;
-/// A wait for fewer pipelines is not worth its timer.
-const FEWEST_PIPELINES: u64 = 4;
-const MOST_PIPELINES: u64 = 64;
+const MOST_REQUESTS: u64 = 64;
+/// With fewer pipelines in a period, a wait would hardly find a second one.
+const FEWEST_PIPELINES: u64 = 2 * PERIOD_US / GATHER_US;
 /// The longest wait.
 pub const GATHER_US: u64 = 400;
 /// For so long after a client has connected, the next one may come.
@@ -69,11 +69,10 @@ impl Gather {
     #[inline]
     pub fn requests(&self, now_us: u64, connections: impl FnOnce() -> u64) -> Option<u32> {
         let Counts { clients, pipelines } = self.previous;
-        if clients < FEWEST_CLIENTS || period_of(now_us) != self.period || now_us < self.not_before_us {
-            return None;
-        }
-        let requests = (clients / PART).min(pipelines * GATHER_US / PERIOD_US).min(MOST_PIPELINES);
-        (requests >= FEWEST_PIPELINES && clients == connections()).then_some(requests as u32)
+        let is_busy = clients >= FEWEST_CLIENTS && pipelines >= FEWEST_PIPELINES;
+        let is_current = period_of(now_us) == self.period && now_us >= self.not_before_us;
+        (is_busy && is_current && clients == connections())
+            .then(|| (clients / PART).min(MOST_REQUESTS) as u32)
     }
 }
 
@@ -99,12 +98,12 @@ mod tests {
     fn a_core_waits_only_for_many_busy_clients_that_all_send_pipelines() {
         for (clients, commands, apart_us, connections, expected) in [
             (48, 16, 10, 48, Some(16)),
-            (48, 16, 50, 48, Some(8)),
+            (48, 16, 150, 48, Some(16)),
             (900, 16, 2, 900, Some(64)),
             (48, 16, 10, 49, None),
             (48, 7, 10, 48, None),
             (23, 16, 10, 23, None),
-            (48, 16, 150, 48, None),
+            (48, 16, 250, 48, None),
         ] {
             let mut gather = Gather::default();
             let now_us = send(&mut gather, 0, clients, commands, apart_us);
