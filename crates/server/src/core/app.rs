@@ -146,6 +146,8 @@ pub struct State {
     page_release: PageRelease,
     /// How much work this core does at the desk.
     load: Load,
+    /// Whether its last work at the desk was a write, which the replicas may lack.
+    has_written: bool,
     /// Whether this core sleeps for several pipelines.
     gather: Gather,
 }

@@ -34,7 +34,8 @@ impl App {
         }
     }
 
-    /// Writes what the desk has merged, or else sends it to the replicas. So they get it right behind the replies.
+    /// Writes what the desk has merged, and sends it to the replicas in the next turn. So they get it right behind the replies, also
+    /// if that turn has more to write.
     pub(super) fn work_at_desk(&mut self, io: &mut dyn Io) {
         // A stand-in could not finish a hand-over. Its end brings another turn.
         if self.core.relocation().detaching() > 0
@@ -43,13 +44,13 @@ impl App {
         {
             return;
         }
-        match self.desk.begin_write(io.core()) {
-            Some(call) => io.call(call),
-            None => {
-                io.submit();
-                self.desk.feed_replicas();
-            }
+        let call = self.desk.begin_write(io.core());
+        let follows_write = std::mem::replace(&mut self.state.has_written, call.is_some());
+        if follows_write || call.is_none() {
+            io.submit();
+            self.desk.feed_replicas();
         }
+        call.into_iter().for_each(|call| io.call(call));
     }
 
     /// Sends replies. With an AOF, each waits until everything that it shows is in the file, or with `appendfsync
