@@ -121,6 +121,9 @@ fn what_does_not_depend_on_a_stalled_write_goes_on() {
             assert_eq!(["a", "b", "c"].map(|key| client.call(&["GET", key]).text()), ["1", "2", "3"]);
         }
         assert!(clients[0].call(&["GET", "large"]).text() == large);
+        for at in [1, 1, 23] {
+            assert!(clients[at].call(&["ECHO", &large]).text() == large);
+        }
         for mut client in clients.drain(6..18) {
             client.call(&["QUIT"]).ok();
             assert_eq!(client.read_to_close().expect("the end"), b"");

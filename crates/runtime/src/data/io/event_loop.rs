@@ -514,7 +514,7 @@ fn release(buffers: Buffers) {
 }
 
 /// Hands a direct receive over if it is complete; says whether it was.
-fn complete_direct(app: &mut impl CoreApp, io: &mut RingIo, conn: ConnId) -> bool {
+pub(super) fn complete_direct(app: &mut impl CoreApp, io: &mut RingIo, conn: ConnId) -> bool {
     if !io.is_open(conn) {
         return false;
     }

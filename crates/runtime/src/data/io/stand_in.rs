@@ -5,9 +5,9 @@
 //!
 //! 1. All completions are handled before a socket is read, because they may have earlier bytes.
 //! 2. No entry is made for a connection. What the application asks for is noted in [`Orders`], and the ring catches up at the end.
-//! 3. These wait for the ring: direct receives, hand-overs of connections that it knows, and sends that it had begun.
+//! 3. These wait for the ring: hand-overs of connections that it knows, and direct receives and sends that it had begun.
 
-use super::event_loop::Loop;
+use super::event_loop::{complete_direct, Loop};
 use super::*;
 use crate::clock;
 use crate::data::epoll::poller::{Interest, Poller, Token};
@@ -17,8 +17,9 @@ use std::io;
 use std::os::fd::IntoRawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The most bytes of one read.
+/// The most bytes of one read, and of one into a huge value.
 const MOST_READ: usize = 16 << 10;
+const MOST_DIRECT: usize = 256 << 10;
 /// A send for which the socket had no room is tried again after so many microseconds.
 const RETRY_US: u64 = 1_000;
 
@@ -53,7 +54,8 @@ impl Watch {
 
 impl Conn {
     fn may_be_read(&self) -> bool {
-        self.stage == ConnStage::Open && !self.paused && !self.ended && self.incoming.is_none()
+        let is_wanted = self.incoming.as_ref().map_or(!self.paused, |it| !it.is_armed() && !it.is_done());
+        self.stage == ConnStage::Open && !self.ended && is_wanted
     }
 }
 
@@ -135,11 +137,19 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         let state = &mut self.io.conns[conn.slot()];
         let is_read = state.generation == conn.generation && state.may_be_read();
         let Some(socket) = state.socket.as_ref().filter(|_| is_read) else { return };
-        let reason = match sockets::receive(socket, buffer) {
+        let result = match &mut state.incoming {
+            Some(incoming) => incoming.receive_now(socket, MOST_DIRECT),
+            None => sockets::receive(socket, buffer),
+        };
+        let reason = match result {
             Ok(0) => CloseReason::PeerClosed,
             Ok(count) => {
                 state.moved.received += count as u64;
-                return self.app.on_data(&mut self.io, conn, &buffer[..count]);
+                match state.incoming.is_some() {
+                    true => _ = complete_direct(&mut self.app, &mut self.io, conn),
+                    false => self.app.on_data(&mut self.io, conn, &buffer[..count]),
+                }
+                return;
             }
             Err(error) if is_not_ready(&error) => return,
             Err(error) => CloseReason::Error(errno(&error)),
