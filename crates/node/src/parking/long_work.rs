@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     a rare script      | work | as long again |   parked ..
-//!     frequent ones      | work |..| work |..| work | as long as all of that |
+//!     frequent ones      | work |..| work |..| work | as long as the work, less the breaks |
 //! ```
 //!
 //! Other commands cost more while all cores are active. So that time is in proportion to the long work.
@@ -18,7 +18,7 @@ const MOST_AFTER_MS: u64 = 1_000;
 pub(super) struct LongWork {
     /// The cores that have such work, one bit each.
     cores: u64,
-    /// Since when all cores have been wanted without a break.
+    /// When the present work began, less the time for which the cores were still wanted then.
     since_ms: u64,
     after: Period,
 }
@@ -32,8 +32,9 @@ impl LongWork {
 
     /// Notes whether a core has long work.
     pub fn set(&mut self, core: u8, has_work: bool, now_ms: u64) {
-        if !self.wants_all(now_ms) {
-            self.since_ms = now_ms;
+        if self.cores == 0 {
+            let left_ms = self.after.length_ms.saturating_sub(now_ms.abs_diff(self.after.since_ms));
+            self.since_ms = now_ms.saturating_sub(left_ms);
         }
         self.cores = self.cores & !(1 << core) | u64::from(has_work) << core;
         let length_ms = now_ms.abs_diff(self.since_ms).clamp(LEAST_AFTER_MS, MOST_AFTER_MS);
@@ -59,9 +60,12 @@ mod tests {
     }
 
     #[test]
-    fn work_with_short_breaks_counts_as_one() {
+    fn breaks_use_up_the_time_that_work_has_earned() {
         let mut work = LongWork::default();
-        (0..10).for_each(|step| work.set(1, step % 2 == 0, 1_000 + 10 * step));
-        assert!(work.wants_all(1_179) && !work.wants_all(1_180));
+        for (from_ms, length_ms) in [(1_000, 100), (1_110, 100), (1_360, 30)] {
+            work.set(1, true, from_ms);
+            work.set(1, false, from_ms + length_ms);
+        }
+        assert!(work.wants_all(1_459) && !work.wants_all(1_460));
     }
 }
