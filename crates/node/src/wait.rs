@@ -155,10 +155,12 @@ impl Parked {
     }
 
     /// Moves batches of a few short commands to the front of a queue, up to `bytes` of commands in all. Errands keep their places.
-    pub fn bring_short_forward(&mut self, queue: Queue, mut bytes: usize) {
+    /// None passes a batch whose client `has_left`: that client may have sent the later batch by a new connection.
+    pub fn bring_short_forward(&mut self, queue: Queue, mut bytes: usize, has_left: impl Fn(&Batch) -> bool) {
         let mut short = self.take_if(queue, |batch| {
             let left = short_bytes(batch).and_then(|own| bytes.checked_sub(own));
-            left.inspect(|&left| bytes = left).is_some()
+            bytes = left.unwrap_or(if has_left(batch) { 0 } else { bytes });
+            left.is_some()
         });
         short.append(&mut self.queues[queue as usize]);
         self.queues[queue as usize] = short;

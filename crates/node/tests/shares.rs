@@ -166,6 +166,25 @@ fn a_short_write_does_not_wait_for_all_large_writes_that_have_piled_up() {
 }
 
 #[test]
+fn a_short_write_stays_behind_a_large_one_whose_client_has_closed() {
+    let mut node = Node::new(1);
+    node.cores[0].want_log(true);
+    let (earlier, later) = (node.connect(0), node.connect(0));
+    node.deliver_after(0, |core| {
+        core.handle_received(GREEDY, &command(&["SET".into(), "large".into(), "x".repeat(9 << 20)]));
+        core.handle_received(
+            ConnId(earlier.into()),
+            &command(&["SET".into(), "key".into(), "x".repeat(20_000)]),
+        );
+        core.handle_half_closed(ConnId(earlier.into()));
+        core.handle_received(ConnId(later.into()), b"SET key new\r\n");
+    });
+    play_due_turns(&mut node);
+    node.send_bytes(later, b"STRLEN key\r\n");
+    assert_eq!(node.text(later), "+OK\r\n:3\r\n");
+}
+
+#[test]
 fn a_plain_write_runs_while_loans_fill_every_turn() {
     let mut node = Node::new(2);
     node.cores.iter_mut().for_each(|core| core.want_log(true));

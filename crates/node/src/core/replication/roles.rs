@@ -262,7 +262,12 @@ impl Core {
         let has_changed = std::mem::replace(&mut self.roles.log_is_long, is_long) != is_long;
         if was_full || has_changed {
             // Otherwise a SET would wait until the log has taken all large writes before it, which may be gigabytes.
-            self.parked.bring_short_forward(Queue::Gate, self.engine.facts().node.scale.of(LOG_A_TURN / 8));
+            let (id, bytes) = (self.id(), self.engine.facts().node.scale.of(LOG_A_TURN / 8));
+            let has_left = |batch: &Batch| {
+                let connection = self.connections.get(&batch.conn).filter(|_| batch.origin == id);
+                connection.is_some_and(|connection| connection.gone || connection.half_closed)
+            };
+            self.parked.bring_short_forward(Queue::Gate, bytes, has_left);
         }
         if was_full {
             self.wake(Event::GateOpened);
