@@ -828,7 +828,8 @@ proptest! {
         for text in [text, line] {
             let mut loader = Loader::default();
             let _ = loader.load(&text, &mut NoFiles);
-            let mut config = loader.finish().expect("consistent").0;
+            // A directive may need another one, as `cluster-join` does.
+            let Ok((mut config, _)) = loader.finish() else { continue };
             let _ = config.set(&[(TABLE[index].name.as_bytes(), &value)], SetContext::default());
             let _ = config.get(&[&text]);
             let rewritten = config.rewrite(&text);
