@@ -16,6 +16,7 @@ x-node: &node
   entrypoint: >-
     ringslot-entrypoint --bind 127.0.0.1 --cores 1 --repl-diskless-sync-delay 0 --appendonly yes --sync-commit yes
     --cluster-enabled yes --cluster-shards 1 --cluster-replicas 2 --cluster-node-timeout 5000
+    --cluster-replica-validity-factor 0
     --cluster-join 127.0.0.1:7001 127.0.0.1:7002 127.0.0.1:7003
   # `up --wait` returns when all nodes are ready.
   healthcheck:

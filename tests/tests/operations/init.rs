@@ -4,9 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
 
+use ringslot_tests::namespaces::in_own_network;
 use ringslot_tests::server::TempDir;
 use ringslot_tests::tools::{self, Answer};
+use ringslot_tests::wait;
 
 const PAGE: &str = include_str!("../../../docs/manual/production.md");
 
@@ -100,6 +104,41 @@ fn the_files_of_each_shape_pass_the_check_without_a_warning() {
             assert!(report.ends_with("is valid\n"), "{options}: {report}");
         }
     }
+}
+
+#[test]
+fn without_sync_commit_a_replica_may_take_over_after_a_restart_of_all_nodes() {
+    let dir = TempDir::new("init");
+    assert_eq!(init("--hosts a,b,c --no-sync-commit", &dir).code, 0);
+    assert!(files(dir.path())[&dir.path().join("new/hosts/a/ringslot.conf")]
+        .contains("\ncluster-replica-validity-factor 0\n"));
+}
+
+#[test]
+#[ignore = "needs namespaces and HAProxy: make test-all"]
+fn the_balancer_starts_without_its_address_and_the_names_of_its_hosts() {
+    in_own_network(|| {
+        let dir = TempDir::new("init");
+        assert_eq!(init("--hosts a.invalid,b.invalid,c.invalid --one-address 10.9.8.7", &dir).code, 0);
+        let file = dir.path().join("new/balancer/haproxy.cfg");
+        let text = fs::read_to_string(&file).expect("it is there");
+        assert!(
+            text.contains("option clitcpka") && text.contains("a.invalid:6380 init-addr none resolvers"),
+            "{text}"
+        );
+        let mut balancer = Command::new("/usr/sbin/haproxy")
+            .arg("-db")
+            .arg("-f")
+            .arg(file)
+            .spawn()
+            .expect("HAProxy is there");
+        // The kernel lists 10.9.8.7:6379 in this form.
+        let listens =
+            || fs::read_to_string("/proc/net/tcp").is_ok_and(|sockets| sockets.contains("0708090A:18EB"));
+        let has_listened = wait::until(Duration::from_secs(60), || listens().then_some(())).is_some();
+        _ = (balancer.kill(), balancer.wait());
+        assert!(has_listened);
+    });
 }
 
 #[test]

@@ -8,6 +8,20 @@ const EXAMPLE: &str = include_str!("../../../../deploy/haproxy.cfg");
 const ADDRESSES: &str = "    # These addresses";
 /// The name of the CA's certificate in /etc/haproxy.
 pub const CA_FILE: &str = "ringslot-ca.crt";
+const FLOATING: &str =
+    "    # HAProxy also starts while this address is on another machine, as a floating address may be.\n";
+/// The resolver of HAProxy knows neither /etc/hosts nor search domains, and takes a server out whose name it cannot find.
+const NAMES: &str = "    # Each host has two lines. The first has the address that its name had at the start, also from /etc/hosts. The second\n    \
+                     # follows changes in DNS. A name that is not found takes only its own line out.\n";
+const RESOLVERS: &str = "
+resolvers ringslot
+    parse-resolv-conf
+    # A host keeps its last address while DNS fails. The health check tells whether it is still there.
+    hold nx 7d
+    hold other 7d
+    hold refused 7d
+    hold timeout 7d
+";
 
 /// Returns the text of the file.
 pub fn text(options: &Options, address: &Endpoint) -> String {
@@ -18,11 +32,20 @@ pub fn text(options: &Options, address: &Endpoint) -> String {
         text += &format!("    default-server check-ssl verify required ca-file /etc/haproxy/{CA_FILE}\n");
     }
     text += &match address.host {
-        Host::Ip(_) => format!("    bind {}\n", address.host.at(address.port)),
+        Host::Ip(ip) if ip.is_loopback() => format!("    bind {}\n", address.host.at(address.port)),
+        Host::Ip(_) => format!("{FLOATING}    bind {} transparent\n", address.host.at(address.port)),
         Host::Name(_) => format!("    bind :{}\n", address.port),
     };
+    let has_names = options.hosts.iter().any(|host| matches!(host, Host::Name(_)));
+    text += if has_names { NAMES } else { "" };
     for (number, host) in (1..).zip(&options.hosts) {
-        text += &format!("    server node{number} {}\n", host.at(options.plain_port));
+        let place = host.at(options.plain_port);
+        text += &match host {
+            Host::Ip(_) => format!("    server node{number} {place}\n"),
+            Host::Name(_) => format!(
+                "    server node{number} {place} init-addr libc,none\n    server node{number}-dns {place} init-addr none resolvers ringslot resolve-prefer ipv4\n"
+            ),
+        };
     }
-    text
+    text + if has_names { RESOLVERS } else { "" }
 }

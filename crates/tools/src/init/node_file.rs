@@ -113,13 +113,14 @@ fn cluster(layout: &Layout<'_>, node: &Node<'_>) -> String {
     if node.is_witness {
         text += "# This node votes, and has no data.\ncluster-witness yes\n";
     }
-    text += "# ACL SETUSER and CONFIG SET on one node reach all nodes, and win against this file.\n\
+    text += "# After a restart of all nodes, a replica takes over if its primary stays away.\n\
+             cluster-replica-validity-factor 0\n\
+             # ACL SETUSER and CONFIG SET on one node reach all nodes, and win against this file.\n\
              acl-cluster yes\n\
              config-cluster yes\n";
     if !layout.options.no_sync_commit {
         text += "# A write waits for the replicas, so a failover loses none that was acknowledged.\n\
-                 sync-commit yes\n\
-                 cluster-replica-validity-factor 0\n";
+                 sync-commit yes\n";
     }
     text
 }
