@@ -193,6 +193,32 @@ fn a_set_does_not_take_the_room_of_the_new_data() {
     });
 }
 
+#[test]
+#[ignore = "needs namespaces: make test-all"]
+fn a_set_gives_way_to_the_next_rewrite() {
+    with_own_mounts(|| {
+        let (disk, primary) = (Disk::mount(8), node(&[("rdbcompression", "no")]));
+        let former = disk.setup().with("appendonly", "yes").with("rdbcompression", "no").start();
+        for server in [&primary, &former] {
+            call(server, &format!("SET key {}", "x".repeat(1_000_000))).ok();
+        }
+        sync(&former, &primary);
+        former.await_log("Background AOF rewrite finished successfully");
+        assert_eq!(counts(&former), [1, 0]);
+        disk.fill_but_for(500_000);
+        former.await_log("has to go before its time");
+        wait::until(DEADLINE, || (counts(&former) == [0, 0]).then_some(())).expect("it is deleted");
+        let rewrites = || count(&mut former.client(), "persistence", "aof_rewrites");
+        let before = rewrites();
+        call(&former, "BGREWRITEAOF");
+        let is_done = || {
+            rewrites() > before && count(&mut former.client(), "persistence", "aof_rewrite_in_progress") == 0
+        };
+        wait::until(DEADLINE, || is_done().then_some(())).expect("the rewrite ends");
+        assert_eq!(info(&mut former.client(), "persistence", "aof_last_bgrewrite_status"), "ok");
+    });
+}
+
 mod peers {
     use super::*;
 

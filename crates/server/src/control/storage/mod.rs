@@ -139,8 +139,8 @@ impl Storage {
     pub fn handle_tick(&self) {
         self.look_at_save_points();
         self.wake_writer();
+        self.look_at_sets();
         self.look_at_growth();
-        self.aside.handle_tick();
         self.naming.wake();
         if self.yields_to_replicas() {
             self.repeat_save();

@@ -9,6 +9,7 @@
 //! 2. The node's own files stay where they are. A set has hard links to those that never change, and a copy of the AOF's last
 //!    file: a start after a crash would append to that.
 //! 3. A set leaves room for the data that replaces it. Otherwise the node could not persist that.
+//! 4. Later, a set gives way to the node's next rewrite or snapshot. The data in use counts for more than data that may be missed.
 
 use super::retention;
 use crate::control::storage::aof::files::{aof_directory, find_manifest};
@@ -114,9 +115,32 @@ impl Order {
     }
 }
 
+/// The free space that the node needs for its own files.
+#[derive(Clone, Copy)]
+pub enum Room {
+    /// A snapshot is being written or loaded, so the free space tells little.
+    Unknown,
+    /// As much as its AOF has, because a new base is hardly larger.
+    ForAof(u64),
+    /// Twice as much as its last snapshot has, because the data may have grown.
+    ForSnapshot,
+}
+
+impl Room {
+    fn bytes(self, config: &Config) -> u64 {
+        match self {
+            Room::ForAof(bytes) => bytes,
+            Room::ForSnapshot if !config.save().is_empty() => {
+                2 * file_length(&dump_path(config)).ok().flatten().unwrap_or(0)
+            }
+            Room::ForSnapshot | Room::Unknown => 0,
+        }
+    }
+}
+
 /// Deletes the sets that are incomplete or do not stay. Returns the others, oldest first, and the last error. One set that
-/// cannot be read or deleted must not let the others heap up.
-pub fn tidy(config: &Config) -> io::Result<(Vec<AsideSet>, Option<io::Error>)> {
+/// cannot be read or deleted must not let the others heap up. `needed` is the room for rule 4.
+pub fn tidy(config: &Config, needed: Room) -> io::Result<(Vec<AsideSet>, Option<io::Error>)> {
     let (mut complete, mut unwanted, mut error) = (Vec::new(), Vec::new(), None);
     for time in times(config)? {
         let set = directory(config, time);
@@ -130,13 +154,24 @@ pub fn tidy(config: &Config) -> io::Result<(Vec<AsideSet>, Option<io::Error>)> {
     let (mut sets, ttl_s, now_ms) = (Vec::new(), config.repl_aside_ttl(), unix_ms());
     for (time, set, files) in complete {
         match retention::stays(time, &times, ttl_s, now_ms) {
-            true => sets.push(AsideSet {
-                name: set.file_name().unwrap_or_default().as_bytes().escape_ascii().to_string(),
-                bytes: files.iter().filter_map(|file| file_length(file).ok().flatten()).sum(),
-                expiry_ms: retention::expiry_ms(time, ttl_s),
-            }),
+            true => {
+                let name = set.file_name().unwrap_or_default().as_bytes().escape_ascii().to_string();
+                let bytes = files.iter().filter_map(|file| file_length(file).ok().flatten()).sum();
+                sets.push((set, AsideSet { name, bytes, expiry_ms: retention::expiry_ms(time, ttl_s) }))
+            }
             false => unwanted.push(set),
         }
+    }
+    let free = free_bytes(&in_directory(config, Path::new("."))).unwrap_or(u64::MAX);
+    let sizes: Vec<u64> = sets.iter().map(|(_, set)| set.bytes).collect();
+    let needed = if sets.is_empty() { 0 } else { needed.bytes(config) };
+    for (set, _) in sets.drain(..retention::crowded_out(&sizes, free, needed)) {
+        tracing::warn!(
+            "{} has to go before its time, and writes that only it has are lost. The disk has {free} bytes free, and this node \
+             needs up to {needed} to save its data.",
+            set.display()
+        );
+        unwanted.push(set);
     }
     for set in unwanted {
         match remove(&set) {
@@ -144,7 +179,7 @@ pub fn tidy(config: &Config) -> io::Result<(Vec<AsideSet>, Option<io::Error>)> {
             Err(why) => error = Some(why),
         }
     }
-    Ok((sets, error))
+    Ok((sets.into_iter().map(|(_, set)| set).collect(), error))
 }
 
 fn directory(config: &Config, time: u64) -> PathBuf {

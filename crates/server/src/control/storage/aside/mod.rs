@@ -12,7 +12,7 @@
 mod files;
 mod retention;
 
-use self::files::Order;
+use self::files::{Order, Room};
 use super::aof::base::lacks_room;
 use super::Storage;
 use crate::control::hub::env::Env;
@@ -28,8 +28,9 @@ use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 
-/// How often the directory is read while it has sets, which an operator may remove, or after a failure. Microseconds.
-const LOOK_US: u64 = 10_000_000;
+/// How often the directory is read while it has sets, which an operator may remove and which may have to make room. Also after a
+/// failure. Microseconds.
+const LOOK_US: u64 = 500_000;
 /// A thread that takes no call for so many microseconds counts as blocked.
 const BLOCKED_US: u64 = 1_000_000;
 const ABOUT: &str = "The full sync replaces data that may have writes which the master lacks";
@@ -67,22 +68,20 @@ impl Aside {
         self.next_look_us.set(0);
     }
 
-    pub fn handle_tick(self: &Rc<Self>) {
-        if !self.is_working.get() && mono_us() >= self.next_look_us.get() {
-            self.begin_job(None);
-        }
+    fn is_due(&self) -> bool {
+        !self.is_working.get() && mono_us() >= self.next_look_us.get()
     }
 
     /// Makes a set, and returns its directory.
     async fn make(self: &Rc<Self>, order: Order) -> io::Result<PathBuf> {
         self.env.until(|| !self.is_working.get()).await;
-        self.begin_job(Some(order));
+        self.begin_job(Some(order), Room::Unknown);
         self.env.until(|| !self.is_working.get()).await;
         self.made.take().unwrap_or_else(|| Err(io::Error::other("its thread has panicked")))
     }
 
     /// Carries out the order, if there is one, and then deletes the sets that do not stay.
-    fn begin_job(self: &Rc<Self>, order: Option<Order>) {
+    fn begin_job(self: &Rc<Self>, order: Option<Order>, needed: Room) {
         let (this, config) = (Rc::clone(self), self.env.config());
         self.is_working.set(true);
         self.next_look_us.set(u64::MAX);
@@ -91,7 +90,7 @@ impl Aside {
                 let config = Arc::clone(&config);
                 this.made.set(this.worker.run(&this.env.cx, move || order.carry_out(&config)).await.ok());
             }
-            let found = this.env.cx.spawn_io(move || files::tidy(&config)).await;
+            let found = this.env.cx.spawn_io(move || files::tidy(&config, needed)).await;
             this.note_found(found.unwrap_or_else(|error| (this.facts().sets, Some(error))));
             this.is_working.set(false);
             this.env.changed.notify();
@@ -119,6 +118,17 @@ impl Aside {
 }
 
 impl Storage {
+    /// Deletes the sets that do not stay, if it is time to look.
+    pub(super) fn look_at_sets(&self) {
+        if self.aside.is_due() {
+            let is_busy =
+                self.snapshots.purpose().is_some() || self.loading.is_under_way() || self.is_putting_aside();
+            let aof = self.with_appender(|aof| Room::ForAof(aof.rewrites.size));
+            self.aside
+                .begin_job(None, if is_busy { Room::Unknown } else { aof.unwrap_or(Room::ForSnapshot) });
+        }
+    }
+
     /// Returns whether a full sync waits in [`Storage::put_aside`].
     pub fn is_putting_aside(&self) -> bool {
         self.aside.awaited.borrow().strong_count() > 0

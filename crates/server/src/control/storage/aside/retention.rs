@@ -17,6 +17,14 @@ pub fn stays(time: u64, times: &[u64], ttl_s: u64, now_ms: u64) -> bool {
     [left().min(), left().max()].contains(&Some(&time))
 }
 
+/// Returns how many of the sets with these sizes, oldest first, have to go so that `needed` bytes are free. They all stay if they
+/// are too small to matter: half of that room is enough for most rewrites.
+pub fn crowded_out(sizes: &[u64], free: u64, needed: u64) -> usize {
+    let room = |count: usize| sizes[..count].iter().fold(free, |room, size| room.saturating_add(*size));
+    let matters = room(sizes.len()) >= needed / 2 && room(sizes.len()) - free >= needed / 16;
+    (0..sizes.len()).take_while(|&count| matters && room(count) < needed).count()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -28,6 +36,13 @@ mod tests {
         assert_eq!([left(10, 0), left(10, 10_999), left(0, u64::MAX)], [[true, false, true]; 3]);
         assert_eq!(left(10, 11_000), [false, true, true]);
         assert_eq!(left(10, 13_000), [false; 3]);
+    }
+
+    #[test]
+    fn sets_make_room_if_that_helps() {
+        let gone = |sizes: &[u64], free| crowded_out(sizes, free, 100);
+        assert_eq!([100, 99, 60, 59, 0].map(|free| gone(&[40, 40], free)), [0, 1, 1, 2, 2]);
+        assert_eq!([gone(&[40], 0), gone(&[1], 90), gone(&[], 0)], [0, 0, 0]);
     }
 
     #[test]
