@@ -110,6 +110,8 @@ struct Host {
     disk: Disk,
     /// How long a call of the disk takes at most, microseconds.
     disk_latency_us: u64,
+    /// How much longer each fsync takes, microseconds.
+    fsync_us: u64,
     /// The true time before which the disk begins no call.
     disk_stalled_until_us: u64,
     /// How far its wall clock is from the truth, milliseconds.
@@ -183,6 +185,7 @@ impl World {
             executors: Vec::new(),
             disk,
             disk_latency_us: CALL_US,
+            fsync_us: 0,
             disk_stalled_until_us: 0,
             skew_ms: 0,
             clock: Clock::TRUE,
@@ -366,6 +369,11 @@ impl World {
         self.0.hosts.borrow_mut()[host.0].disk_latency_us = most_us.unwrap_or(CALL_US);
     }
 
+    /// Adds so many microseconds to each fsync of a host's workers and of its shared thread.
+    pub fn set_fsync_time(&self, host: HostId, us: u64) {
+        self.0.hosts.borrow_mut()[host.0].fsync_us = us;
+    }
+
     /// Lets a host's disk stand still for so many microseconds. All blocking calls that begin meanwhile wait for that time: those
     /// of workers, of the shared thread and of the cores. A stall outlasts a crash, and cannot be ended early.
     pub fn stall_disk(&self, host: HostId, us: u64) {
@@ -448,8 +456,19 @@ impl Here {
         begins_us + 20 + self.world.random_below(most_us)
     }
 
+    /// Makes a blocking call. Returns its result, and the time at which its fsyncs are over.
+    pub fn call<R>(&self, work: impl FnOnce() -> R) -> (R, u64) {
+        let before = self.disk(|disk| disk.fsyncs());
+        let result = work();
+        let fsyncs = self.disk(|disk| disk.fsyncs()) - before;
+        let each_us = self.world.0.hosts.borrow()[self.host.0].fsync_us;
+        (result, self.mono_us() + fsyncs * each_us)
+    }
+
     pub fn disk<R>(&self, what: impl FnOnce(&mut Disk) -> R) -> R {
+        let now_ms = self.unix_us() / 1_000;
         let host = &mut self.world.0.hosts.borrow_mut()[self.host.0];
+        host.disk.set_time(now_ms);
         let result = what(&mut host.disk);
         if host.disk.is_abandoned() {
             host.ending.get_or_insert(Ending::InDiskCall);

@@ -332,7 +332,9 @@ impl Ctx {
             Backend::Portable => portable::spawn_blocking(work).await,
             Backend::Simulated(Simulated { here, .. }) => {
                 here.sleep_until(here.a_while_after(0)).await;
-                work()
+                let (result, ends_us) = here.call(work);
+                here.sleep_until(ends_us).await;
+                result
             }
         };
         result.map_err(|panic| task_panic(&*panic))

@@ -259,10 +259,13 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
     (about.f_blocks > 0).then(|| about.f_bavail.saturating_mul(about.f_frsize))
 }
 
-/// Returns when a file was last written, in unix milliseconds. A simulated disk does not tell that.
+/// Returns when a file was last written, in unix milliseconds.
 pub fn modified_ms(path: &Path) -> Option<u64> {
-    let modified = simulated::here().is_none().then(|| fs::metadata(path))?.ok()?.modified().ok()?;
-    modified.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+    let real = || {
+        let age = fs::metadata(path).ok()?.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok()?;
+        age.as_millis().try_into().ok()
+    };
+    simulate(|disk| disk.modified_ms(path)).unwrap_or_else(real)
 }
 
 /// Returns the paths of all names in a directory.

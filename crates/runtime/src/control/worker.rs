@@ -96,7 +96,10 @@ impl Worker {
         if let Some(here) = simulated::here() {
             self.last_call_us.set(here.a_while_after(self.last_call_us.get()));
             here.sleep_until(self.last_call_us.get()).await;
-            return fill(Ok(work()));
+            let (result, ends_us) = here.call(work);
+            self.last_call_us.update(|last_us| last_us.max(ends_us));
+            here.sleep_until(ends_us).await;
+            return fill(Ok(result));
         }
         let Some(calls) = self.calls.get_or_init(|| self.start()) else {
             return fill(cx.spawn_blocking(work).await);

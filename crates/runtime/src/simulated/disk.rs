@@ -54,6 +54,10 @@ pub(crate) struct Disk {
     is_full: bool,
     /// How many calls have failed because of faults.
     failed_calls: u64,
+    /// How many fsyncs have been asked for.
+    fsyncs: u64,
+    /// The time of the present call, in unix milliseconds.
+    now_ms: u64,
     /// Whether the process has died in a call. Its further calls change nothing.
     is_abandoned: bool,
 }
@@ -77,6 +81,8 @@ impl Disk {
             fault: None,
             is_full: false,
             failed_calls: 0,
+            fsyncs: 0,
+            now_ms: 0,
             is_abandoned: false,
         }
     }
@@ -96,6 +102,19 @@ impl Disk {
 
     pub fn failed_calls(&self) -> u64 {
         self.failed_calls
+    }
+
+    pub fn fsyncs(&self) -> u64 {
+        self.fsyncs
+    }
+
+    pub fn set_time(&mut self, now_ms: u64) {
+        self.now_ms = now_ms;
+    }
+
+    /// Returns when a file was last written, in unix milliseconds.
+    pub fn modified_ms(&self, path: &Path) -> Option<u64> {
+        self.file(path).ok().map(|inode| inode.contents().modified_ms)
     }
 
     /// Returns whether the process has died in one of its calls.
@@ -258,6 +277,7 @@ impl Disk {
         let room = contents.bytes().len().next_multiple_of(BLOCK).saturating_sub(at);
         let grown = if written > room { self.take_block() } else { Ok(()) };
         contents.write(at, &bytes[..if grown.is_ok() { written } else { room }]);
+        contents.modified_ms = self.now_ms;
         result.and(grown)
     }
 
@@ -266,6 +286,7 @@ impl Disk {
     }
 
     pub fn sync(&mut self, inode: &Inode) -> io::Result<()> {
+        self.fsyncs += 1;
         let result = self.begin(Call::Change);
         match result {
             Ok(()) => inode.contents().sync(),
@@ -276,6 +297,7 @@ impl Disk {
     }
 
     pub fn sync_directory(&mut self, path: &Path) -> io::Result<()> {
+        self.fsyncs += 1;
         self.begin(Call::Change).map(|()| self.names.sync(path))
     }
 

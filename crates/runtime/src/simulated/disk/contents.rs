@@ -20,6 +20,8 @@ pub(super) struct Contents {
     dirty: BTreeSet<usize>,
     /// The shortest length to which the file was cut since its last fsync.
     cut_to: Option<usize>,
+    /// When the file was last written, in unix milliseconds.
+    pub modified_ms: u64,
 }
 
 impl Contents {
