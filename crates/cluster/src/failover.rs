@@ -1,5 +1,6 @@
 //! Which primary this node follows, and how a replica takes its place.
 
+pub mod behind;
 pub mod best_copy;
 pub mod came_back;
 pub mod candidates;

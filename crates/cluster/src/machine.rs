@@ -16,6 +16,7 @@ mod moves;
 mod steps;
 mod sync;
 
+use crate::failover::behind::Behind;
 use crate::failover::best_copy::DataCopy;
 use crate::failover::came_back::CameBack;
 use crate::failover::candidates::Candidates;
@@ -105,6 +106,7 @@ pub struct Cluster {
     pub(crate) reports: Reports,
     pub(crate) spread: Spread,
     pub(crate) stale: StaleReplicas,
+    pub(crate) behind: Behind,
     pub(crate) last_copy: LastCopy,
     pub(crate) saves: Saves,
     /// Whether the shell was told to hold writes.
@@ -115,8 +117,6 @@ pub struct Cluster {
     pub(crate) standstill: Option<Standstill>,
     /// Whether the process is about to end (`succession.rs`).
     pub(crate) is_stopping: bool,
-    /// Whether this replica stops, or has stopped, while its primary went on. It is stored in nodes.conf.
-    pub(crate) stopped_first: bool,
     pub(crate) stats: Stats,
     /// The type of the messages that are ignored, for tests.
     ignored: Option<u16>,
@@ -234,13 +234,13 @@ impl Cluster {
             reports: Reports::default(),
             spread: Spread::default(),
             stale: StaleReplicas::default(),
+            behind: Behind::default(),
             last_copy: LastCopy::default(),
             saves: Saves::default(),
             writes_paused: false,
             is_silent: false,
             standstill: None,
             is_stopping: false,
-            stopped_first: false,
             stats: Stats::default(),
             ignored: None,
             todo: Todo { routing: true, ..Todo::default() },
@@ -278,7 +278,8 @@ impl Cluster {
             // From now on our address is the one that our sockets show.
             self.me_mut().ip.clear();
         }
-        self.todo.announce |= self.settings.notices_crashes != settings.notices_crashes;
+        self.todo.announce |= (self.settings.notices_crashes, self.settings.no_failover)
+            != (settings.notices_crashes, settings.no_failover);
         self.settings = settings;
         self.todo.membership();
         self.announce_settings();
@@ -301,7 +302,8 @@ impl Cluster {
         self.tick_standstill(now_ms);
         self.tick_manual_failover(now_ms);
         self.tick_late_failover(now_ms);
-        self.review_stopped_first();
+        let is_stopping = self.is_stopping;
+        self.step(|parts, cx| parts.behind.tick(cx, now_ms, is_stopping));
         self.stand_for_election(now_ms);
         self.consider_migration(now_ms);
         self.seek_successor(now_ms);
@@ -444,6 +446,7 @@ impl Cluster {
 
     /// Notes that a `Save` has succeeded, and with it all earlier ones.
     pub fn handle_saved(&mut self, now_ms: u64, version: u64) {
+        self.todo.routing |= self.has_unsaved_promotion();
         self.note_saved(version);
         self.note_epoch_saved(now_ms);
         self.review_claim(now_ms);

@@ -114,8 +114,8 @@ struct Shard {
     live_member: Option<(NodeId, u64)>,
     /// The nodes of members that have said that their copy is another one.
     outsiders: BTreeSet<NodeId>,
-    /// The tick at which our primary has said that it is no member.
-    resigned_at: Option<u64>,
+    /// Whether our primary has last said that it is no member. A slow disk may hold its next word back for long.
+    has_resigned: bool,
 }
 
 #[derive(Debug)]
@@ -141,7 +141,7 @@ impl Shard {
             told: BTreeSet::new(),
             live_member: None,
             outsiders: BTreeSet::new(),
-            resigned_at: None,
+            has_resigned: false,
         }
     }
 
@@ -248,8 +248,8 @@ impl SyncCommit {
     }
 
     /// Returns whether our primary is up, but has said that its copy is not in the set.
-    pub fn has_primary_resigned(&self, cx: &View<'_>) -> bool {
-        self.shard.as_ref().and_then(|shard| shard.resigned_at).is_some_and(|tick| cx.ticks < tick + HEARD)
+    pub fn has_primary_resigned(&self) -> bool {
+        self.shard.as_ref().is_some_and(|shard| shard.has_resigned)
     }
 
     /// Rule 13: returns whether this node leads, and the node that has claimed its slots cannot have changed the record. A replica
@@ -264,7 +264,7 @@ impl SyncCommit {
         cx.todo.announce |= cx.settings.sync_commit || self.shard.is_some();
         self.step_down(cx);
         if let Some(shard) = &mut self.shard {
-            (shard.resigned_at, shard.live_member) = (None, None);
+            (shard.has_resigned, shard.live_member) = (false, None);
             let name = shard.known().name;
             self.send_sync(cx, cx.nodes[primary].id, &Message::Query { name });
         }
@@ -477,7 +477,7 @@ impl SyncCommit {
             && shard.term.is_some_and(|term| term.node == primary.id)
             && primary.health == Health::Online
             && self.report.offered.is_none()
-            && !self.has_primary_resigned(cx);
+            && !self.has_primary_resigned();
         if !has_leader {
             let query = Message::Query { name: shard.known().name };
             for voter in shard.known().all_voters().collect::<Vec<_>>() {

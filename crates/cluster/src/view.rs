@@ -40,6 +40,8 @@ pub(crate) struct Facts {
     pub is_leaving: bool,
     /// Whether this primary has started again, and a replica may have more data.
     pub came_back: bool,
+    /// Whether this primary has stood still, and does not know yet whether it has a successor.
+    pub may_be_replaced: bool,
     /// Whether this replica takes part in an election.
     pub is_standing: bool,
     /// Whether a manual failover is under way, or its outcome is open.
@@ -116,6 +118,19 @@ impl<'a> View<'a> {
     /// Returns whether a replica of this primary may be about to win an election.
     pub fn has_candidate(&self, primary: NodeKey) -> bool {
         self.nodes.replicas_of(primary).any(|(key, _)| self.candidates.may_win(key, self.ticks))
+    }
+
+    /// Returns whether a replica of this node may be about to win an election, or has won and is still saving its role.
+    pub fn may_have_successor(&self) -> bool {
+        let has_won = |(key, node): (NodeKey, &Node)| {
+            self.answers(key) && node.copy.history.is_some_and(|it| it.epoch > self.me().config_epoch)
+        };
+        self.has_candidate(self.myself) || self.replicas().any(has_won)
+    }
+
+    /// Returns how many ticks an election may take on slow disks.
+    pub fn slow_election_ticks(&self) -> u64 {
+        self.timeout_ticks().saturating_mul(16)
     }
 
     /// Returns whether CLUSTER SETSLOT has opened a slot on this node.

@@ -21,6 +21,8 @@ const HIGH: u8 = 90;
 const LOW: f32 = 50.0;
 /// A replica that lacks so many bytes is far behind.
 const FAR_BEHIND: u64 = 16 << 20;
+/// With sync commit, a replica whose answers take so many milliseconds slows the writes.
+const SLOW_ANSWER_MS: u64 = 100;
 /// After a longer time without a look, nobody knows whether a state has lasted.
 const LONGEST_GAP_MS: u64 = 20_000;
 
@@ -108,7 +110,7 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
         of_health(node, nodes, &mut add);
         of_standing(node, &mut add);
         of_replication(node, &mut add);
-        of_sync_commit(node, &mut add);
+        of_sync_commit(node, nodes, &mut add);
         if let Some(figures) = &node.figures {
             let takes_writes = if is_cluster { !node.slots.is_empty() } else { node.link.is_none() };
             if takes_writes {
@@ -173,7 +175,12 @@ fn of_replication(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
     }
 }
 
-fn of_sync_commit(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
+fn of_sync_commit(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<String>)) {
+    let primary = nodes.iter().find(|other| node.primary.as_ref() == Some(&other.id));
+    let mut answers = primary.into_iter().flat_map(|it| &it.sync_commit).flat_map(|sync| &sync.answers_ms);
+    if let Some((_, ms)) = answers.find(|(id, ms)| *id == node.id && *ms >= SLOW_ANSWER_MS) {
+        add(problems::SLOW_MEMBER, Some(format!("{ms} ms")));
+    }
     let Some(sync) = &node.sync_commit else { return };
     match &sync.waits_for {
         reason if node.is_stopped_by_sync_commit() => add(problems::SYNC_STOPS_SHARD, reason.clone()),
@@ -404,6 +411,16 @@ mod tests {
         for (fields, expected) in cases {
             let info = format!(" {fields}").replace(' ', " sync_commit_");
             assert_eq!(causes(&shard(&info, "")), Vec::from_iter(expected), "{fields}");
+        }
+    }
+
+    #[test]
+    fn a_replica_that_slows_sync_commit_is_named() {
+        for (ms, expected) in [(99, None), (800, Some(finding(SLOW_MEMBER, &["h:2 (800 ms)"])))] {
+            let id = shard("", "")[1].id.clone();
+            let fields =
+                format!(" enabled:1 leads:1 member0:node=a member1:node=b awaited0:node={id},answer_ms={ms}");
+            assert_eq!(causes(&shard(&fields.replace(' ', " sync_commit_"), "")), Vec::from_iter(expected));
         }
     }
 

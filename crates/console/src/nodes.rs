@@ -106,18 +106,23 @@ pub(crate) struct SyncCommit {
     /// The ids of the in-sync set.
     pub members: Vec<String>,
     pub waits_for: Option<String>,
+    /// On a leader, the id of each replica that replies wait for, and how many milliseconds its answers take.
+    #[serde(skip)]
+    pub answers_ms: Vec<(String, u64)>,
 }
 
 impl SyncCommit {
     fn read(info: &Info<'_>) -> Option<SyncCommit> {
         let field = |name: &str| info.text(&format!("sync_commit_{name}"));
         let member = |line: Info<'_>| printable(line.text("node").as_bytes());
+        let answer = |line: Info<'_>| (printable(line.text("node").as_bytes()), line.number("answer_ms"));
         (!field("enabled").is_empty()).then(|| SyncCommit {
             is_on: field("enabled") == "1",
             leads: field("leads") == "1",
             lacks_replicas: field("lacks_replicas") == "1",
             members: info.numbered("sync_commit_member").take(MOST_ASKED).map(member).collect(),
             waits_for: Some(printable(field("waits_for").as_bytes())).filter(|reason| !reason.is_empty()),
+            answers_ms: info.numbered("sync_commit_awaited").take(MOST_ASKED).map(answer).collect(),
         })
     }
 }

@@ -44,6 +44,7 @@ pub fn map(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
         sync: Default::default(),
         plain: None,
         holds_writes: false,
+        came_back: false,
     };
     change(&mut map);
     map.mine = Slot::all().filter(|slot| map.owners[slot.index()] == 0).collect();

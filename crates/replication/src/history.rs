@@ -215,6 +215,12 @@ impl History {
         self.former = Some((self.id, self.offset + 1));
         self.id = id;
     }
+
+    /// Undoes [`History::branch`] if no byte has come since. Returns whether it has.
+    pub fn take_back_branch(&mut self) -> bool {
+        let former = self.former.take_if(|(_, until)| *until == self.offset + 1);
+        former.inspect(|&(id, _)| self.id = id).is_some()
+    }
 }
 
 #[cfg(test)]
@@ -268,6 +274,17 @@ mod tests {
         assert_eq!(asks(&history, b'c', 141), Ok(141));
         // The node had nothing of this history before the full synchronisation.
         assert_eq!(asks(&history, b'b', 100), Err(FullSyncNeeded::NotInBacklog(100)));
+    }
+
+    #[test]
+    fn only_a_branch_without_bytes_is_taken_back() {
+        for (bytes, name) in [(0, b'b'), (1, b'c')] {
+            let mut history = History::new(id(b'a'));
+            history.adopt(id(b'b'), 100, 1 << 20);
+            history.branch(id(b'c'));
+            history.append(&vec![0; bytes]);
+            assert_eq!((history.take_back_branch(), history.id()), (bytes == 0, id(name)));
+        }
     }
 
     #[test]

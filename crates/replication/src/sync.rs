@@ -16,7 +16,7 @@ mod watermark;
 
 pub use copy_name::{CopyName, Lasts};
 pub use handshake::{CopyFacts, Grant, Term};
-pub use in_sync::{InSync, Progress, Timing};
+pub use in_sync::{Delay, InSync, Progress, Timing};
 pub use replies::{Confirmed, Need, Periods, Shown, Stage, Unconfirmed, Verdict};
 pub use slot_numbers::Changed;
 pub(crate) use slot_numbers::SlotNumbers;

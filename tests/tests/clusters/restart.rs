@@ -1,8 +1,9 @@
 //! Tests nodes that end, alone or together, and are started again at once, as service managers do it.
 
-use ringslot_tests::nodes::{add_replica, agree, await_synchronization, create, AGREE};
+use ringslot_tests::nodes::{add_replica, agree, await_synchronization, create, own_all_slots, AGREE};
 use ringslot_tests::process;
 use ringslot_tests::program::Program;
+use ringslot_tests::replicas::{count, info, wait_in_sync};
 use ringslot_tests::server::{Server, Setup, STOP_DEADLINE};
 use ringslot_tests::wait;
 use std::fs;
@@ -29,6 +30,37 @@ fn a_node_waits_for_a_bus_port_that_its_last_process_still_holds() {
     holding.join().expect("the node has waited");
     wait::until(AGREE, || TcpStream::connect(("127.0.0.1", bus_port)).ok()).expect("the bus accepts links");
     assert!(server.is_alive());
+}
+
+/// Keys that expire while the node is down are no reason for a full sync, and the stream goes on in its database.
+#[test]
+fn a_primary_that_was_replaced_while_it_was_down_continues_by_a_partial_sync() {
+    let setup =
+        || Setup::of(&Program::subject()).cluster().with("appendonly", "yes").with("cluster-databases", "4");
+    // A ping that the replica gets too late would be a part of the history that only the primary has.
+    let node = || setup().with("repl-ping-replica-period", "3600").start();
+    let (primary, replica) = (node(), node());
+    own_all_slots(&primary);
+    add_replica(&replica, &primary);
+    await_synchronization(&replica);
+    let mut writer = primary.client();
+    writer.call(&["SELECT", "3"]).ok();
+    writer.call(&["SET", "brief", "1", "PX", "1500"]).ok();
+    writer.call(&["SET", "early", "1"]).ok();
+    wait_in_sync(&mut primary.client(), &mut replica.client());
+    let stopped = primary.crash();
+    let mut client = replica.client();
+    client.call(&["CLUSTER", "FAILOVER", "TAKEOVER"]).ok();
+    client.call(&["SELECT", "3"]).ok();
+    wait::until(AGREE, || (!client.call(&["SET", "late", "2"]).is_error()).then_some(())).expect("it serves");
+    wait::until(AGREE, || (client.call(&["EXISTS", "brief"]).integer() == 0).then_some(()))
+        .expect("it expires");
+    let former = stopped.start_again();
+    await_synchronization(&former);
+    wait_in_sync(&mut client, &mut former.client());
+    let syncs = ["sync_partial_ok", "sync_full"].map(|field| count(&mut client, "stats", field));
+    assert_eq!((syncs, count(&mut former.client(), "persistence", "aside_sets")), ([1, 0], 0));
+    assert!(info(&mut former.client(), "keyspace", "db3").starts_with("keys=2,"));
 }
 
 /// A start script waits for this answer before it starts the next node.

@@ -65,7 +65,10 @@ fn a_cluster_that_forms_itself_begins_in_the_mode_and_a_primary_that_stops_hands
         servers.iter().position(|server| say(&mut server.client(), "SET k v").text() == "OK")
     });
     let stopped = servers.remove(writer.expect("a node serves the key")).stop();
-    let is_alone = |server: &&Server| info(server).contains("sync_commit_members:1\r\n");
+    let is_alone = |server: &&Server| {
+        say(&mut server.client(), "SET other{k} v").text() == "OK"
+            && info(server).contains("sync_commit_members:1\r\n")
+    };
     let successor =
         wait::until(PATIENCE, || servers.iter().find(is_alone)).expect("the former primary is dropped");
     await_reply(successor, "GET k", "v");

@@ -19,10 +19,12 @@
 //!    come with its old copy. So other nodes get time to tell that they are our replicas.
 //! 6. With sync commit, rule 1 holds for the members of the in-sync set: a copy cannot always tell that its files are old or cut.
 //!    A primary that is no member leaves the shard to the record.
-//! 7. Without fast failover, a primary that is back within the node timeout would still lead. So if it has been replaced, it
-//!    counts as a replica that has lost its link at the crash, and may stand, unless it has heard its successor serve.
+//! 7. No key expires during the wait. So if this node has been replaced, its history is still a part of its successor's.
+//! 8. A replica may have won an election, and have fallen silent before its claim has left. That claim would later erase what this
+//!    node serves. So with a silent replica, this node serves under an epoch above that of any election, if all other voters answer.
 //!
-//! `election.rs` has what a replica does when a primary without data lets it synchronise.
+//! `election.rs` has what a replica does when a primary without data lets it synchronise, and `behind.rs` what a former primary does
+//! when its successor fails.
 
 use super::best_copy;
 use super::histories::Histories;
@@ -31,7 +33,7 @@ use super::succession::{may_be_asked, ASK_EVERY};
 use crate::machine::{Cluster, TICK_MS};
 use crate::membership::health::WRITABLE_DELAY_MS;
 use crate::membership::nodes::{Node, NodeKey};
-use crate::step::{Step, View};
+use crate::step::{Action, Step, View};
 use crate::sync::SyncCommit;
 use crate::{LogLevel, Output};
 use canary::{is_planted, Bug};
@@ -53,6 +55,8 @@ pub(crate) struct CameBack {
     /// The ticks in which this node had links to a majority of the voters.
     waited: u64,
     rotation: Rotation,
+    /// Whether this node has drawn the epoch of rule 8.
+    has_outbid: bool,
 }
 
 impl CameBack {
@@ -69,6 +73,9 @@ impl CameBack {
             return false;
         }
         if cx.ticks >= INTRODUCTIONS && rivals.is_empty() {
+            if self.outbids_silent_winner(cx, sync) {
+                return true;
+            }
             warn_of_newer_copies(cx);
             return false;
         }
@@ -96,6 +103,27 @@ impl CameBack {
             self.ask(cx, replica);
         }
         true
+    }
+
+    /// Rule 8: draws a higher epoch if that is needed. Returns whether this node has to wait for it, or for an election under way.
+    fn outbids_silent_winner(&mut self, cx: &mut Step<'_>, sync: &SyncCommit) -> bool {
+        if sync.is_on() || cx.me().copy.is_sick || is_planted(Bug::SilentWinnerStays) {
+            return false;
+        }
+        let is_silent = |key: NodeKey| !cx.answers(key) && cx.nodes[key].replica_of() == Some(cx.myself);
+        let may_have_won = !self.has_outbid
+            && cx.current_epoch > cx.me().config_epoch
+            && cx.others().any(|(key, _)| is_silent(key));
+        // A voter that knew of the claim would have told it with its answer.
+        let have_answered =
+            cx.others().all(|(key, node)| !node.is_voter() || is_silent(key) || cx.answers(key));
+        if may_have_won && have_answered && !cx.has_candidate(cx.myself) {
+            self.has_outbid = true;
+            cx.act(Action::OutbidElection);
+            return true;
+        }
+        let is_saving = self.has_outbid && cx.saves.is_due();
+        (is_saving || cx.may_have_successor()) && self.waited <= cx.slow_election_ticks()
     }
 
     /// Returns the replica to ask. The `best` one may not reach the voters, so equal copies take turns with it. In the end worse
@@ -155,9 +183,13 @@ impl CameBack {
                 // A member that has just started may not know its offset yet.
                 (has_told, _) if sync.is_on() && (!has_told || node.offset == 0) => awaits,
                 (true, _) if node.copy.never_stands && may_serve_older => false,
-                // A sick replica may never manage to take over, so it gets as long as a silent one.
+                // A sick replica may never manage to take over, so its time is limited, too. A sound sibling waits less for it.
                 (true, Some(primary)) if primary == cx.myself => {
-                    is_better && (!node.copy.is_sick || awaits || sync.is_on())
+                    is_better
+                        && (!node.copy.is_sick
+                            || awaits
+                            || awaits_link && holder.id == cx.my_id()
+                            || sync.is_on())
                 }
                 (true, _) => is_of_shard && is_better && is_awaited,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.
@@ -190,8 +222,14 @@ impl Cluster {
     pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
         let is_unchecked = self.sync.is_on() && is_planted(Bug::LeadsWithLess);
         if self.me().owns_slots() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
-            self.comeback = Some(CameBack { loaded: offset, waited: 0, rotation: Rotation::default() });
+            self.comeback = Some(CameBack {
+                loaded: offset,
+                waited: 0,
+                rotation: Rotation::default(),
+                has_outbid: false,
+            });
             self.stage(Output::RefuseReplicas(true));
+            self.todo.routing = true;
             self.locate_copy();
         }
         if offset.is_none() {
@@ -200,12 +238,10 @@ impl Cluster {
         self.finish_turn(now_ms);
     }
 
-    /// Tells when the data was last written that this node loads at its start (rule 7).
-    pub fn handle_stored_at(&mut self, now_ms: u64, written_ms: u64) {
-        // An idle primary writes only with its pings.
-        let away_ms = now_ms.abs_diff(written_ms).saturating_sub(self.settings.ping_replica_period_ms);
-        if self.leads() && self.settings.notices_crashes && away_ms <= self.settings.node_timeout_ms {
-            self.replication_orders.led_until_ms = written_ms;
+    /// Tells when the data was last written that this node loads at its start.
+    pub fn handle_stored_at(&mut self, written_ms: u64) {
+        if self.leads() {
+            self.behind.note_stored(written_ms);
         }
     }
 
@@ -222,10 +258,22 @@ impl Cluster {
         }
     }
 
+    /// Takes an epoch above that of any election so far (rule 8).
+    pub(crate) fn outbid_election(&mut self) {
+        if let Some(epoch) = self.draw_epoch() {
+            self.todo.announce = true;
+            let text = format!(
+                "A replica that does not answer may have won an election. configEpoch set to {epoch}"
+            );
+            self.log(LogLevel::Notice, text);
+        }
+    }
+
     /// Ends the wait of rule 1.
     pub(crate) fn end_comeback(&mut self) {
         self.comeback = None;
         self.stage(Output::RefuseReplicas(false));
         self.todo.state = true;
+        self.todo.routing = true;
     }
 }

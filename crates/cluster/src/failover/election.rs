@@ -171,7 +171,7 @@ impl Cluster {
 
     /// Returns whether our primary is up, and cannot serve because it lacks data (rule 1).
     pub(crate) fn must_replace_live_primary(&self) -> bool {
-        self.election.primary_is_empty || self.sync.has_primary_resigned(&self.view())
+        self.election.primary_is_empty || self.sync.has_primary_resigned()
     }
 
     fn election_timeout_ms(&self) -> u64 {

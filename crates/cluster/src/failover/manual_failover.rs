@@ -14,11 +14,12 @@
 //!    writes are in the replication stream (rule R3).
 //! 2. Writes go on when the cores know our new role, so that they are redirected and not applied here.
 //! 3. A manual failover that takes longer than five seconds is given up. `late_failover.rs` has the rules for a replica that has won.
+//!    FORCE goes on while the primary cannot serve, for sixteen node timeouts at most, because slow disks may need that.
 //! 4. Clients wait meanwhile, so no step waits for a tick. For the same reason, a repeated request does not begin anew.
 
 use crate::failover::best_copy;
 use crate::failover::replication::Promotion;
-use crate::machine::Cluster;
+use crate::machine::{Cluster, TICK_MS};
 use crate::membership::nodes::NodeKey;
 use crate::wire::codec::{Body, Header};
 use crate::{ClusterError, LogLevel, MessageFlags, Output};
@@ -133,6 +134,13 @@ impl Cluster {
         {
             return Ok(());
         }
+        // A new beginning would drop the votes of an election that leads to the same end.
+        let is_standing = self.must_replace_live_primary() && !self.election.is_idle();
+        if kind == FailoverKind::Force && self.is_forcing(now_ms)
+            || kind == FailoverKind::Coordinated && is_standing
+        {
+            return Ok(());
+        }
         if kind == FailoverKind::TakeOver {
             self.sync.await_takeover()?;
             // With a record, the takeover succeeds only with a majority.
@@ -201,9 +209,7 @@ impl Cluster {
         let kind = match &self.nodes[sender] {
             _ if !is_free || self.me().replica_of() != Some(sender) => return,
             primary if primary.copy.is_sick => FailoverKind::Coordinated,
-            primary if !self.replication.is_linked && best_copy::is_better(self.me(), primary) => {
-                FailoverKind::Force
-            }
+            _ if self.has_more_than_primary() => FailoverKind::Force,
             _ => return,
         };
         // If this replica cannot take over, the primary asks another one.
@@ -243,13 +249,28 @@ impl Cluster {
 
     /// Called at each tick. Ends a manual failover that takes too long, and repeats our final offset to the replica.
     pub(crate) fn tick_manual_failover(&mut self, now_ms: u64) {
-        if now_ms > self.manual.end_ms() {
+        if now_ms > self.manual.end_ms() && !self.is_forcing(now_ms) {
             self.log(LogLevel::Warning, "Manual failover timed out.".to_owned());
             self.end_manual_failover();
         }
         if let ManualFailover::Granted { replica, offset: Some(_), .. } = self.manual {
             self.ping(now_ms, replica);
         }
+    }
+
+    /// Returns whether a forced failover is under way, and is still needed (rule 3).
+    fn is_forcing(&self, now_ms: u64) -> bool {
+        let ManualFailover::Wanted { end_ms, target: None, is_ready: true } = self.manual else {
+            return false;
+        };
+        (self.nodes[self.primary_or_myself()].has_failed() || self.has_more_than_primary())
+            && now_ms <= end_ms.saturating_add(self.view().slow_election_ticks().saturating_mul(TICK_MS))
+            && !self.is_cut_off(now_ms)
+    }
+
+    /// Returns whether our primary has come back with less data than we have.
+    fn has_more_than_primary(&self) -> bool {
+        !self.replication.is_linked && best_copy::is_better(self.me(), &self.nodes[self.primary_or_myself()])
     }
 
     pub(crate) fn end_manual_failover(&mut self) {

@@ -85,8 +85,6 @@ pub(crate) struct ReplicationOrders {
     /// The routing version from which on the data cores know our role.
     role_version: u64,
     promotion: Option<Promotion>,
-    /// When this node has crashed as a primary, if it was back soon (rule 7 of `came_back.rs`); otherwise 0.
-    pub led_until_ms: u64,
 }
 
 impl Cluster {
@@ -216,9 +214,6 @@ impl Cluster {
         if self.me().replica_of() == Some(sender) {
             self.locate_copy();
             self.evidence.receive(now_ms, link, message);
-            if message.due.is_some() {
-                self.replication_orders.led_until_ms = 0;
-            }
         }
     }
 
@@ -291,6 +286,11 @@ impl Cluster {
             true => self.histories.leave_shard(),
             false => self.histories.end_lead(),
         }
+        if changes_shard {
+            self.behind.leave_shard();
+        } else if self.me().replica_of() != Some(primary) {
+            self.behind.note_replaced(self.replication.last_heard_ms);
+        }
         if self.me().replica_of() != Some(primary) {
             (self.replication.is_linked, self.evidence) = Default::default();
             self.moves.open.forget_stream();
@@ -343,7 +343,9 @@ impl Cluster {
     pub(crate) fn return_to(&mut self, former: NodeKey) {
         self.assign_slots(&self.me().slots.clone(), Some(former));
         self.histories.take_back(&mut self.todo);
+        let behind = std::mem::take(&mut self.behind);
         self.become_replica_of(former);
+        self.behind = behind;
         // Rule 3: this node has followed that primary before.
         self.replication_orders.accepts_empty = false;
         self.todo.announce = true;

@@ -11,14 +11,12 @@
 //!    and so are nodes without slots, which may have become our replicas.
 //! 4. A replica that is about to stop takes no part in a failover, and its flags say so. Its last snapshot may have begun, and
 //!    would lack the last writes of its primary.
-//! 5. A replica that has stopped before its primary may also start before it. So it gives the primary, which has the newer
-//!    data, ten node timeouts to come back. It does not wait for ever, because the primary's disk may be lost, unless
-//!    `cluster-stale-failover` is off.
+//! 5. A replica that has stopped before its primary may also start before it, and then waits for it (`behind.rs`).
 //!
 //! A primary also asks for a successor after a restart (`came_back.rs`), and when its disk is sick (`sick_primary.rs`).
 
+use super::best_copy;
 use super::manual_failover::ManualFailover;
-use super::{best_copy, stale};
 use crate::machine::{Cluster, TICK_MS};
 use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::sync::SyncCommit;
@@ -34,8 +32,6 @@ const RECONNECTION: u64 = 3;
 const FRESH_NEWS: u64 = 10;
 /// How many ticks a voter has to answer a ping, and a promotion of this node to end.
 const PATIENCE: u64 = 20;
-/// For how many node timeouts a replica that has stopped first leaves the shard to its primary (rule 5).
-const PRIMARY_MAY_START: u64 = 10;
 
 /// The search of a node that is about to stop.
 #[derive(Debug)]
@@ -56,7 +52,9 @@ impl Cluster {
     /// Notes that this node will stop soon, and so must not be promoted (rule 4). Call it before the last snapshot begins.
     pub fn handle_stopping(&mut self, now_ms: u64) {
         // A primary that hands over will be such a replica, too.
-        self.stopped_first |= self.me().replica_of().is_none_or(|primary| self.view().is_linked(primary));
+        if self.me().replica_of().is_none_or(|primary| self.view().is_linked(primary)) {
+            self.behind.note_stop();
+        }
         if !std::mem::replace(&mut self.is_stopping, true) && self.is_replica() && !self.is_being_promoted() {
             self.end_manual_failover();
             self.tell_flags(now_ms);
@@ -97,8 +95,9 @@ impl Cluster {
     /// Asks a replica to take over, because this node will stop soon. Returns whether there is a replica that might.
     /// The handover is done when [`Cluster::leads`] returns `false`.
     pub fn hand_over(&mut self, now_ms: u64) -> bool {
-        self.step(|parts, cx| parts.sync.note_stop(cx, true));
+        // In this order, a leader in sync commit knows why the member wants to leave.
         self.handle_stopping(now_ms);
+        self.step(|parts, cx| parts.sync.note_stop(cx, true));
         let has_replica = self.successor().is_some() || self.possible_replicas(now_ms).next().is_some();
         // A node that came back asks by itself, and must not begin to serve.
         let searches = (self.leads() && has_replica || self.is_being_promoted())
@@ -163,18 +162,6 @@ impl Cluster {
     /// Returns whether this node is a primary with slots.
     pub fn leads(&self) -> bool {
         self.me().owns_slots()
-    }
-
-    /// Ends the wait of rule 5 when this node follows its primary again, or has waited long enough. Called at each tick.
-    pub(crate) fn review_stopped_first(&mut self) {
-        let has_waited =
-            self.ticks * TICK_MS > self.settings.node_timeout_ms.saturating_mul(PRIMARY_MAY_START);
-        let has_waited = has_waited && !stale::awaits_primary(&self.view(), self.myself);
-        let is_over = has_waited || self.replication.is_linked || !self.is_replica();
-        if self.stopped_first && !self.is_stopping && is_over {
-            self.stopped_first = false;
-            self.todo.save();
-        }
     }
 
     /// Asks a replica to take over if it is time to, and ends the search when it is over. Called at each tick.

@@ -7,7 +7,8 @@
 //!
 //! A node votes once in an epoch, and never again, because the vote is on disk before it is sent (`disk.rs`). Also, it
 //! votes for no second replica of a primary while the first may still win, so that nobody overtakes a slow winner and erases its
-//! writes. The first replica may need a second epoch. Not here: standing for election ourselves (`election.rs`).
+//! writes. The first replica may need a second epoch. A vote is lost if our link to the candidate is not up, so a candidate that
+//! repeats its request gets it again. Not here: standing for election ourselves (`election.rs`).
 
 use crate::machine::Cluster;
 use crate::membership::nodes::{Health, NodeKey};
@@ -30,6 +31,16 @@ impl Cluster {
     /// Handles an AUTH_REQUEST of a known node: sends a vote, or nothing.
     pub(crate) fn consider_vote(&mut self, now_ms: u64, candidate: NodeKey, request: &Header) {
         let label = self.nodes[candidate].label();
+        let has_our_vote = |&primary: &NodeKey| {
+            self.nodes[primary]
+                .vote
+                .is_some_and(|vote| (vote.candidate, vote.epoch) == (candidate, self.current_epoch))
+        };
+        let voted_about = self.nodes[candidate].replica_of().filter(has_our_vote);
+        if let Some(primary) = voted_about.filter(|_| request.current_epoch == self.current_epoch) {
+            self.step(|parts, cx| parts.sync.brief_candidate(cx, candidate, primary));
+            return self.send_vote(candidate, primary, request);
+        }
         let primary = match self.may_vote(now_ms, candidate, request) {
             Ok(primary) => primary,
             Err(None) => return,
@@ -52,11 +63,15 @@ impl Cluster {
             self.election.give_way(now_ms);
         }
         self.todo.save_first();
+        self.send_vote(candidate, primary, request);
+        let epoch = self.current_epoch;
+        self.log(LogLevel::Notice, format!("Failover auth granted to {label} for epoch {epoch}"));
+    }
+
+    fn send_vote(&mut self, candidate: NodeKey, primary: NodeKey, request: &Header) {
         self.step(|parts, cx| parts.voters.brief_candidate(cx, candidate));
         self.tell_missed_slots(candidate, primary, request);
         self.send_to(candidate, Body::AuthAck);
-        let epoch = self.current_epoch;
-        self.log(LogLevel::Notice, format!("Failover auth granted to {label} for epoch {epoch}"));
     }
 
     /// Returns whether the candidate that has got our vote may yet claim the slots of this primary.
@@ -83,13 +98,12 @@ impl Cluster {
             let (asked, ours) = (request.current_epoch, self.current_epoch);
             return Err(Some(format!("reqEpoch ({asked}) < curEpoch({ours})")));
         }
-        // 3. One vote per epoch. Candidates repeat their requests, so a refusal to one that has our vote is not logged.
+        // 3. One vote per epoch.
         let node = &self.nodes[candidate];
         let vote = node.replica_of().and_then(|primary| self.nodes[primary].vote);
         let has_our_vote = vote.is_some_and(|vote| vote.candidate == candidate);
         if self.last_vote_epoch == self.current_epoch {
-            let reason = format!("already voted for epoch {}", self.current_epoch);
-            return Err(Some(reason).filter(|_| !has_our_vote));
+            return Err(Some(format!("already voted for epoch {}", self.current_epoch)));
         }
         // 4. The candidate is a replica. Its primary has failed, or the request says that it need not have (FORCEACK).
         if !node.is_replica() {

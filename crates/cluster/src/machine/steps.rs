@@ -1,6 +1,7 @@
 //! Runs steps of the sub-machines, and carries out their actions (`step.rs`).
 
 use super::Cluster;
+use crate::failover::behind::Behind;
 use crate::failover::came_back::CameBack;
 use crate::failover::evidence::DueOffsets;
 use crate::failover::histories::Histories;
@@ -42,6 +43,7 @@ macro_rules! view_of {
 
 /// The sub-machines, for the length of a step.
 pub(crate) struct Parts<'a> {
+    pub behind: &'a mut Behind,
     pub comeback: Option<&'a mut CameBack>,
     pub crashes: &'a mut Crashes,
     pub discovery: &'a mut Discovery,
@@ -68,6 +70,7 @@ impl Cluster {
         let mut step =
             Step { view: view_of!(self), todo: &mut self.todo, rng: &mut self.rng, actions: Vec::new() };
         let parts = Parts {
+            behind: &mut self.behind,
             comeback: self.comeback.as_mut(),
             crashes: &mut self.crashes,
             discovery: &mut self.discovery,
@@ -97,6 +100,7 @@ impl Cluster {
             follows: self.replication.is_linked && self.replication.has_data(),
             is_leaving: self.is_stopping || self.last_copy.is_leaving(),
             came_back: self.came_back(),
+            may_be_replaced: self.standstill.is_some(),
             is_standing: !self.election.is_idle(),
             is_in_manual_failover: !matches!(self.manual, ManualFailover::None) || self.awaits_outcome(),
             is_told_to_lead: self.is_told_to_lead(),
@@ -128,6 +132,7 @@ impl Cluster {
                 self.send_module(links, message, false);
             }
             Action::Forget(key) => self.delete_node(key),
+            Action::OutbidElection => self.outbid_election(),
             Action::Replicate(primary) => self.become_replica_of(primary),
             Action::FollowSuccessor(successor) => self.follow_successor(successor),
             Action::Lead(promotion) => self.lead(promotion),

@@ -95,7 +95,7 @@ impl Cluster {
     /// Marks a node as failed: the end of 5.3, and what a FAIL message does (section 5.5).
     pub(crate) fn mark_failed(&mut self, now_ms: u64, key: NodeKey) {
         let Some(node) = self.nodes.get_mut(key) else { return };
-        node.health = Health::Failed { since_ms: now_ms };
+        (node.health, node.is_failure_outdated) = (Health::Failed { since_ms: now_ms }, false);
         self.todo.membership();
     }
 
@@ -129,7 +129,10 @@ impl Cluster {
 
     /// Ends a suspicion or a failure, because the node has answered a ping of ours (sections 5.1 and 5.4).
     pub(crate) fn clear_failure(&mut self, now_ms: u64, key: NodeKey) {
-        let longest = if self.crashes.has_crashed(key) { crashes::UNDO_DELAY_MS } else { u64::MAX };
+        let keeps_rules =
+            self.settings.notices_crashes && self.nodes.get(key).is_some_and(|node| node.notices_crashes);
+        let longest =
+            if keeps_rules || self.crashes.has_crashed(key) { crashes::UNDO_DELAY_MS } else { u64::MAX };
         let undo_delay = self.settings.node_timeout_ms.saturating_mul(2).min(longest);
         let Some(node) = self.nodes.get_mut(key) else { return };
         match node.health {
@@ -140,6 +143,8 @@ impl Cluster {
                     "replica is reachable again"
                 } else if node.slots.is_empty() {
                     "master without slots is reachable again"
+                } else if node.is_failure_outdated {
+                    "master is reachable, and its failure is from an earlier time"
                 } else if now_ms.saturating_sub(since_ms) > undo_delay {
                     "is reachable again and nobody is serving its slots after some time"
                 } else {

@@ -48,6 +48,8 @@ pub(crate) struct Node {
     pub shard: ShardId,
     pub role: Role,
     pub health: Health,
+    /// Whether a FAIL is from nodes.conf, or from before the node's promotion. No election is under way because of it.
+    pub is_failure_outdated: bool,
     /// Whether the node has not answered yet. Its name is then one that we made up.
     pub in_handshake: bool,
     pub no_address: bool,
@@ -109,6 +111,7 @@ impl Node {
             shard,
             role: Role::Unknown,
             health: Health::Online,
+            is_failure_outdated: false,
             in_handshake: false,
             no_address: false,
             needs_meet: false,
@@ -165,6 +168,11 @@ impl Node {
 
     pub fn is_suspected(&self) -> bool {
         self.health == Health::Suspected
+    }
+
+    /// Returns whether this replica has told that it is about to stop. Its flag means the same as with `cluster-replica-no-failover`.
+    pub fn is_stopping(&self) -> bool {
+        self.no_failover && !self.copy.never_stands && self.copy.history.is_some()
     }
 
     pub fn has_failed(&self) -> bool {

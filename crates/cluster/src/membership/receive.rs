@@ -100,6 +100,9 @@ impl Cluster {
                 self.learn_role(sender, &header);
                 self.consider_vote(now_ms, sender, &header);
                 self.note_request(now_ms, sender, header.current_epoch);
+                if !header.message_flags.has(MessageFlags::FORCEACK) {
+                    self.hold_writes_for_candidate(sender);
+                }
             }
             (Body::Update { config_epoch, node, slots }, Some(_)) => {
                 self.receive_update(config_epoch, self.find_id(node), &slots);
@@ -325,6 +328,7 @@ impl Cluster {
         }
         let former = node.replica_of();
         node.role = Role::Primary;
+        node.is_failure_outdated = true;
         node.promoted_at = former.map(|_| self.ticks);
         node.migrate_to |= former.is_some() && !is_myself;
         if let Some(former) = former {

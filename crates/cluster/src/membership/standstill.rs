@@ -7,8 +7,9 @@
 //! 1. Only a primary that an election can replace needs the lease. Sync commit has its own rules.
 //! 2. Only the answer to a ping from after the standstill counts. A voter that knows of a successor names it, and the writes that
 //!    have waited are redirected.
-//! 3. Writes also wait while an election may be under way, but in all for two node timeouts at most. By then, a node without a
-//!    majority refuses them (`health.rs`).
+//! 3. Writes wait for the answers for two node timeouts at most. By then, a node without a majority refuses them (`health.rs`).
+//! 4. Writes also wait while a replica may be winning an election, for as long as that takes on slow disks. So the same wait begins when
+//!    a replica asks for votes because it takes this node for failed.
 //!
 //! Not here: the clock of the lease. The shell has one that steps of the wall clock do not move.
 
@@ -36,18 +37,14 @@ pub(crate) fn lease_ms(cx: &View<'_>) -> Option<u64> {
 pub(crate) struct Standstill {
     /// The answers to pings from after the standstill.
     pub answers: Answers,
-    /// The ticks at which the wait ends at the earliest, and at the latest.
+    /// The ticks at which the wait has begun, and at which it ends at the earliest.
+    began: u64,
     earliest: u64,
-    latest: u64,
 }
 
 impl Standstill {
     pub fn new(cx: &View<'_>) -> Standstill {
-        Standstill {
-            answers: Answers::default(),
-            earliest: 0,
-            latest: cx.ticks + ELECTION_TICKS.max(2 * cx.timeout_ticks()),
-        }
+        Standstill { answers: Answers::default(), began: cx.ticks, earliest: 0 }
     }
 
     /// Notes that the others have declared this node failed.
@@ -60,7 +57,8 @@ impl Standstill {
         if !self.answers.have_quorum(cx) {
             self.earliest = self.earliest.max(cx.ticks + 1 + SETTLE_TICKS);
         }
-        let is_confirmed = cx.ticks >= self.earliest && !cx.has_candidate(cx.myself);
-        !is_confirmed && cx.ticks < self.latest && cx.me().owns_slots()
+        let age = cx.ticks - self.began;
+        let awaits_answers = cx.ticks < self.earliest && age < ELECTION_TICKS.max(2 * cx.timeout_ticks());
+        (awaits_answers || cx.may_have_successor() && age < cx.slow_election_ticks()) && cx.me().owns_slots()
     }
 }

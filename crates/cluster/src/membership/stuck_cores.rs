@@ -18,6 +18,7 @@
 //! The opposite case, a bus that stands still while the cores serve, enters the machine here, too. `standstill.rs` decides it.
 
 use crate::machine::Cluster;
+use crate::membership::nodes::NodeKey;
 use crate::membership::standstill::{self, Standstill};
 use crate::{LinkId, LogLevel};
 use canary::{is_planted, Bug};
@@ -59,6 +60,17 @@ impl Cluster {
         self.standstill = Some(Standstill::new(&self.view()));
         self.todo.routing = true;
         self.finish_turn(now_ms);
+    }
+
+    /// Begins the same wait if a replica of this node takes it for failed, and asks for votes.
+    pub(crate) fn hold_writes_for_candidate(&mut self, candidate: NodeKey) {
+        let is_ours = self.nodes[candidate].replica_of() == Some(self.myself);
+        if is_ours && self.standstill.is_none() && self.lease_ms().is_some() {
+            let text = "A replica asks for votes to replace this node: writes wait for the outcome.";
+            self.log(LogLevel::Warning, text.to_owned());
+            self.standstill = Some(Standstill::new(&self.view()));
+            self.todo.routing = true;
+        }
     }
 
     pub(crate) fn tick_standstill(&mut self, now_ms: u64) {

@@ -270,7 +270,7 @@ impl Cluster {
             line("cluster_growing_slots_wanted", &part);
         }
         let may_lack_writes =
-            self.stopped_first && !self.is_stopping && stale::awaits_primary(&self.view(), self.myself);
+            self.behind.is_known() && !self.is_stopping && stale::awaits_primary(&self.view(), self.myself);
         if may_lack_writes && !self.view().facts.has_record
             || self.stale.is_stale(&self.view(), &self.reports)
         {

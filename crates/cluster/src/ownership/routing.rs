@@ -71,8 +71,11 @@ pub struct RoutingMap {
     pub sync: crate::SyncStatus,
     /// Where the clients of the plain port are served, if this node has one.
     pub plain: Option<crate::PlainRoute>,
-    /// Whether writes wait, because the others may take this node for crashed (`crashes.rs`), or have replaced it (`standstill.rs`).
+    /// Whether writes wait, because the others may take this node for crashed (`crashes.rs`), or have replaced it (`standstill.rs`),
+    /// or cannot know yet of its promotion (`disk.rs`).
     pub holds_writes: bool,
+    /// Whether this primary has restarted, and does not know yet whether it has the best copy. No key expires meanwhile.
+    pub came_back: bool,
 }
 
 /// What a redirection (`-MOVED`) needs to know of a node.
@@ -350,7 +353,10 @@ impl Cluster {
             nodes,
             sync: self.sync.status().clone(),
             plain: view.plain_route(),
-            holds_writes: self.crashes.holds_writes() || self.standstill.is_some(),
+            holds_writes: self.crashes.holds_writes()
+                || self.standstill.is_some()
+                || self.has_unsaved_promotion(),
+            came_back: self.came_back(),
         }
     }
 }

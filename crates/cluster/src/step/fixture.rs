@@ -66,6 +66,7 @@ fn applied_routing() -> RoutingState {
         sync: Default::default(),
         plain: None,
         holds_writes: false,
+        came_back: false,
     }));
     routing.applied(1);
     routing

@@ -14,6 +14,7 @@
 //!    not held.
 //! 4. A sick disk may never end its save, so the steps of a hand-over pass it. A node that forgets them starts as a primary that has
 //!    crashed and was replaced.
+//! 5. A promoted replica holds writes until its role is on disk. Until then, a former primary that comes back may serve again.
 
 use crate::machine::Cluster;
 use crate::wire::codec::{kind, kind_of, ClaimedRole, Header};
@@ -81,6 +82,11 @@ impl Cluster {
             facts.role != ClaimedRole::Primary || facts.config_epoch != self.me().config_epoch
         };
         self.leads() && self.older_facts().is_some_and(is_older)
+    }
+
+    /// Rule 5: returns whether this node has been promoted, and other nodes may not hear of that yet.
+    pub(crate) fn has_unsaved_promotion(&self) -> bool {
+        self.leads() && self.older_facts().is_some_and(|facts| facts.role != ClaimedRole::Primary)
     }
 
     /// Notes that the save that was just asked for must be on disk before other nodes hear of its contents.

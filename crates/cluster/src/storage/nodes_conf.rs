@@ -12,6 +12,7 @@
 //! start with them, and each heartbeat tells the zone again. The functions here take and return bytes; the shell reads
 //! and writes the file.
 
+use crate::failover::behind::Behind;
 use crate::failover::histories::Histories;
 use crate::failover::stale::StaleReplicas;
 use crate::forming::{self, Forming, Phase, Promise};
@@ -114,7 +115,7 @@ impl Cluster {
             atomic: Vec::new(),
             offers: Vec::new(),
             forming: forming::Stored::default(),
-            stopped_first: false,
+            behind: Behind::default(),
             sync: Stored::default(),
             voters: Voters::default(),
             stale: StaleReplicas::default(),
@@ -137,7 +138,7 @@ impl Cluster {
         let (Some(myself), None) = (mine.next(), mine.next()) else {
             return Err(LoadError { line: 0, problem: LoadProblem::Myself });
         };
-        let (myself, stopped_first) = (myself.key, loader.stopped_first);
+        let (myself, behind) = (myself.key, std::mem::take(&mut loader.behind));
         loader.resolve_primaries(&lines)?;
         let (current_epoch, last_vote_epoch) = (loader.current_epoch, loader.last_vote_epoch);
         let (elected_epoch, not_claimed) = (loader.elected_epoch, std::mem::take(&mut loader.not_claimed));
@@ -187,7 +188,7 @@ impl Cluster {
         if cluster.settings.is_witness && cluster.view().is_placed(myself) {
             return Err(LoadError { line: 0, problem: LoadProblem::Witness });
         }
-        cluster.stopped_first = stopped_first;
+        cluster.behind = behind;
         cluster.last_vote_epoch = last_vote_epoch;
         cluster.elected_epoch = elected_epoch;
         cluster.current_epoch = current_epoch;
@@ -247,8 +248,8 @@ impl Cluster {
         if forming.founded != 0 {
             out.push_str(&format!(" founded {}", forming.founded));
         }
-        if self.stopped_first && self.is_replica() {
-            out.push_str(" stoppedFirst 1");
+        if self.is_replica() {
+            self.behind.write_variables(&mut out);
         }
         self.stale.write_variables(&mut out);
         self.sync.write_variables(&mut out);
@@ -274,7 +275,7 @@ struct Loader {
     atomic: Vec<SlotRange>,
     offers: Vec<(SlotSet, NodeId, u64)>,
     forming: forming::Stored,
-    stopped_first: bool,
+    behind: Behind,
     sync: Stored,
     voters: Voters,
     stale: StaleReplicas,
@@ -309,13 +310,12 @@ impl Loader {
                     Some(Promise::parse(pair[1]).ok_or_else(|| LoadProblem::Promise(pair[1].to_owned()))?);
             } else if pair[0].eq_ignore_ascii_case("founded") {
                 self.forming.founded = number(pair[1])?;
-            } else if pair[0].eq_ignore_ascii_case("stoppedFirst") {
-                self.stopped_first = pair[1] == "1";
             } else if pair[0].eq_ignore_ascii_case("missed1") {
                 self.stale.read(pair[1]).ok_or(LoadProblem::Fields)?;
             } else if pair[0].eq_ignore_ascii_case("growth1") {
                 self.forming.phase = Phase::parse(pair[1]);
             } else {
+                self.behind.read(pair[0], pair[1]).ok_or(LoadProblem::Fields)?;
                 self.histories.read(pair[0], pair[1]).ok_or(LoadProblem::Fields)?;
                 self.sync.read(pair[0], pair[1])?;
                 self.voters.read(pair[0], pair[1])?;
@@ -466,7 +466,7 @@ fn read_flags(node: &mut Node, field: &str, now_ms: u64) -> Result<bool, LoadPro
         node.role = Role::Primary;
     }
     if flags.has(NodeFlags::FAIL) {
-        node.health = Health::Failed { since_ms: now_ms };
+        (node.health, node.is_failure_outdated) = (Health::Failed { since_ms: now_ms }, true);
     } else if flags.has(NodeFlags::PFAIL) {
         node.health = Health::Suspected;
     }

@@ -33,7 +33,7 @@ pub(super) struct Candidacy {
     pub paused_at: Option<u64>,
     /// Whether an operator has said that this copy is to be the only member, whatever it lacks.
     pub accepts_loss: bool,
-    /// The tick at which the node gives up. A primary that is a member never does.
+    /// The tick at which the node gives up, unless it is needed. A primary that is a member never does.
     pub until: Option<u64>,
     /// Whether the proposal turns the mode on.
     pub is_first: bool,
@@ -127,6 +127,7 @@ impl SyncCommit {
 
     /// Takes the next step of this node's part, if one is due.
     pub fn review_part(&mut self, cx: &mut Step<'_>) {
+        self.review_stops(cx);
         let Some(shard) = self.shard.as_mut() else { return };
         if shard.term.is_some()
             && cx.nodes[cx.myself].is_replica()
@@ -141,7 +142,10 @@ impl SyncCommit {
             Part::Idle if cx.ticks >= shard.next_try && self.must_stand(cx) => {
                 self.stand(cx, Candidacy::default())
             }
-            Part::Candidate(candidacy) if candidacy.until.is_some_and(|until| cx.ticks >= until) => {
+            Part::Candidate(candidacy)
+                if candidacy.until.is_some_and(|until| cx.ticks >= until)
+                    && !self.is_needed(cx, candidacy) =>
+            {
                 cx.log(
                     LogLevel::Warning,
                     "Sync commit: no majority of the voters has answered in time".to_owned(),
@@ -155,6 +159,15 @@ impl SyncCommit {
             _ => {}
         }
         self.begin_change(cx);
+    }
+
+    /// Returns whether this replica was elected, and its primary still cannot serve. With slow disks, its change may take any time,
+    /// and another attempt would take as long.
+    fn is_needed(&self, cx: &View<'_>, candidacy: &Candidacy) -> bool {
+        let has_no_leader = cx.nodes[cx.primary_or_myself()].has_failed() || self.has_primary_resigned();
+        matches!(candidacy.promotion, Some(Promotion::Elected(_)))
+            && (has_no_leader || cx.facts.is_in_manual_failover)
+            && !is_planted(Bug::CandidateIsHasty)
     }
 
     /// Returns whether this node is a primary that needs a change of its own before it can serve, or can forget a draft.
@@ -181,7 +194,7 @@ impl SyncCommit {
                 shard.proposer.last_number > leader.settled.ballot.number
                     || self.requests.wants_end()
                     || self.transfers.wants_change()
-                    || leader.wants_change(cx.settings.min_sync_replicas)
+                    || leader.wants_change(self.fewest_replicas(cx))
             }
             Part::Idle | Part::Successor(_) => false,
         };
@@ -293,7 +306,7 @@ impl SyncCommit {
     /// Derives the next record from the newest one. Returns `None` if this node may not change it.
     fn next_record(&self, cx: &View<'_>) -> Option<Record> {
         let shard = self.shard.as_ref()?;
-        let (newest, min) = (shard.known(), cx.settings.min_sync_replicas);
+        let (newest, min) = (shard.known(), self.fewest_replicas(cx));
         let own = self.leader().map(|leader| leader.own).or(self.own_copy(cx))?;
         let accepts_loss = matches!(shard.part, Part::Candidate(candidacy)
             if candidacy.accepts_loss || !newest.admits(own) && !cx.is_replica() && self.is_vacant(cx));
@@ -414,7 +427,7 @@ impl SyncCommit {
         shard.told.clear();
         shard.consents.clear();
         shard.outsiders.clear();
-        (shard.lease_ms, shard.resigned_at, shard.term_save) = (0, None, cx.saves.asked + 1);
+        (shard.lease_ms, shard.has_resigned, shard.term_save) = (0, false, cx.saves.asked + 1);
         cx.todo.save_first();
         cx.log(LogLevel::Notice, format!("Sync commit: this node leads in term {term}"));
         self.log_members(cx);

@@ -5,6 +5,9 @@
 //! ```
 //!
 //! Every member of every record that the leader has proposed in its term is awaited, until a change without it has succeeded.
+//!
+//! A member that stops may be needed at the next start, so it is dropped at once only if that helps clients ([`Leader::review_stops`]).
+//! Otherwise it stays for as long as one that has crashed.
 
 use super::record::{Record, MAX_MEMBERS, MAX_VOTERS};
 use super::{Member, Progress, SyncReport};
@@ -31,6 +34,9 @@ pub(crate) struct Leader {
     awaited: Vec<Awaited>,
     /// The nodes that want to be dropped, each with the ticks for which that still counts.
     leaving: BTreeMap<NodeId, u64>,
+    /// The nodes that have said that they stop, and whether members among them are.
+    stopping: BTreeSet<NodeId>,
+    drops_stopping: bool,
     wanted_voters: BTreeSet<NodeId>,
     shrinks_in: u64,
 }
@@ -70,6 +76,8 @@ impl Leader {
             since: version,
             awaited: settled.members.iter().filter(|&&member| member != own).map(awaited).collect(),
             leaving: BTreeMap::new(),
+            stopping: BTreeSet::new(),
+            drops_stopping: false,
             wanted_voters: BTreeSet::new(),
             shrinks_in: SHRINK_TICKS,
             settled,
@@ -112,6 +120,7 @@ impl Leader {
                 && has_room
                 && self.awaited.len() < 2 * MAX_MEMBERS
                 && !self.leaving.contains_key(&member.node)
+                && !self.stopping.contains(&member.node)
             {
                 self.awaited.push(Awaited {
                     member,
@@ -129,6 +138,21 @@ impl Leader {
     /// Notes that a node wants to be dropped.
     pub fn handle_leave(&mut self, node: NodeId) {
         self.leaving.insert(node, LEAVE_TICKS);
+    }
+
+    /// Takes the nodes that stop. Members among them are dropped if they hold anybody up, and the voters that stay are a majority.
+    /// Without one, the shard could not go on anyway.
+    pub fn review_stops(
+        &mut self,
+        stopping: BTreeSet<NodeId>,
+        hold_up: bool,
+        answers: impl Fn(&NodeId) -> bool,
+    ) {
+        let staying =
+            || self.settled.all_voters().filter(|voter| answers(voter) && !stopping.contains(voter));
+        self.drops_stopping =
+            hold_up && !stopping.is_empty() && self.settled.has_majorities(&staying().collect());
+        self.stopping = stopping;
     }
 
     /// Lets a tick pass, and chooses the voters among the cluster's primaries. `is_covered` says whether these have all slots.
@@ -187,7 +211,9 @@ impl Leader {
     }
 
     fn is_gone(&self, copy: &Awaited) -> bool {
-        copy.is_missing() || self.leaving.contains_key(&copy.member.node)
+        let is_kept = !self.drops_stopping && self.settled.members.contains(&copy.member);
+        let stops = self.stopping.contains(&copy.member.node) && !is_kept;
+        copy.is_missing() || self.leaving.contains_key(&copy.member.node) || stops
     }
 }
 
@@ -296,6 +322,17 @@ mod tests {
         }
         report(&mut leader, 3, &[(b, Progress::Near)]);
         assert_eq!(leader.awaited(), [b]);
+    }
+
+    #[test]
+    fn a_member_that_stops_is_dropped_only_for_clients_that_a_majority_can_go_on_serving() {
+        for (has_clients, stopping, is_dropped) in
+            [(true, "bx", true), (false, "b", false), (true, "bxy", false), (true, "", false)]
+        {
+            let mut leader = leader("ab");
+            leader.review_stops(nodes(stopping), has_clients, |_| true);
+            assert_eq!(leader.wants_change(0), is_dropped, "{has_clients}, {stopping}");
+        }
     }
 
     #[test]

@@ -6,6 +6,7 @@ use super::SyncCommit;
 use super::{Part, Shard, REPEAT};
 use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
+use canary::{is_planted, Bug};
 
 impl SyncCommit {
     /// Returns whether this node, as a voter, knows that the shard of this primary has a record.
@@ -79,8 +80,12 @@ impl SyncCommit {
             (Message::Refused { name, promised }, Some(shard)) if own_name == Some(name) => {
                 let is_lost = shard.proposer.handle_refused(promised);
                 if is_lost {
-                    // Rivals draw different moments.
-                    shard.next_try = cx.ticks + 1 + cx.rng.below(REPEAT as usize) as u64;
+                    // Rivals draw different moments. A change has two rounds, each of which may take as long as this one has.
+                    let has_rival =
+                        cx.nodes.find(&promised.node).is_some_and(|key| key != cx.myself && cx.answers(key));
+                    let took =
+                        if has_rival { (cx.ticks - shard.began_at).min(2 * cx.timeout_ticks()) } else { 0 };
+                    shard.next_try = cx.ticks + 1 + cx.rng.below((REPEAT + 4 * took) as usize) as u64;
                 }
             }
             (Message::Imported { job, offset }, Some(_))
@@ -94,6 +99,9 @@ impl SyncCommit {
             {
                 self.may_accept_loss(cx).into_iter().for_each(|()| self.stand_despite_loss(cx))
             }
+            // The leader decides by itself about a member that stops.
+            (Message::Leave, _)
+                if cx.nodes[sender].is_stopping() && !is_planted(Bug::StoppingMemberIsDropped) => {}
             (Message::Leave, _) => self.leader_mut().into_iter().for_each(|leader| leader.handle_leave(from)),
             _ => {}
         }
@@ -167,7 +175,7 @@ impl SyncCommit {
             false => shard.outsiders.remove(&from),
         };
         if is_primary {
-            shard.resigned_at = (standing == Standing::Outsider).then_some(ticks);
+            shard.has_resigned = standing == Standing::Outsider;
         }
         let Standing::Leader(number) = standing else { return };
         if shard.term.is_some_and(|term| term.number >= number) {

@@ -7,12 +7,14 @@ use super::message::Message;
 use super::SyncCommit;
 use super::{Part, HEARD};
 use crate::failover::replication::Promotion;
-use crate::membership::nodes::NodeKey;
+use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Action, Step, View};
-use crate::{ClusterError, LogLevel};
+use crate::{ClusterError, LogLevel, NodeId};
 
-/// For how many ticks a replica that stops waits to be dropped. `min-sync-replicas` may keep it.
+/// For how many ticks a replica that stops waits to be taken off lists of voters.
 const FAREWELL: u64 = 20;
+/// The same for its in-sync set. The leader may keep it, and can also drop it afterwards.
+const SHORT_FAREWELL: u64 = 5;
 
 #[derive(Debug, Default)]
 pub(super) struct Requests {
@@ -122,15 +124,34 @@ impl SyncCommit {
     /// Returns whether this replica, which is about to stop, waits to be dropped from its set and from lists of voters. Otherwise
     /// its shard would wait for it, and a list of one or two could not change until it is back.
     pub fn awaits_drop(&self, cx: &View<'_>) -> bool {
-        let is_patient = match self.requests.stop {
-            Stop::No => false,
-            Stop::Soon => true,
-            Stop::Asked(tick) => cx.ticks < tick + FAREWELL,
+        let waited = match self.requests.stop {
+            Stop::No => return false,
+            Stop::Soon => 0,
+            Stop::Asked(tick) => cx.ticks - tick,
         };
-        let Some(primary) = cx.me().replica_of().filter(|_| is_patient) else { return false };
+        let Some(primary) = cx.me().replica_of() else { return false };
         let can_drop_us = |key: NodeKey| cx.nodes[key].is_primary() && cx.is_linked(key);
         let mut makers = self.votes.makers_listing(cx.my_id()).filter_map(|id| cx.nodes.find(&id));
-        (self.is_member(cx) && can_drop_us(primary)) || !cx.me().is_listed && makers.any(can_drop_us)
+        waited < SHORT_FAREWELL && self.is_member(cx) && can_drop_us(primary)
+            || waited < FAREWELL && !cx.me().is_listed && makers.any(can_drop_us)
+    }
+
+    /// Returns how many replicas a change keeps in the set. A leader that stops keeps one, however slow that is, to succeed it.
+    pub(super) fn fewest_replicas(&self, cx: &View<'_>) -> usize {
+        cx.settings.min_sync_replicas.max(usize::from(self.requests.stop != Stop::No))
+    }
+
+    /// Tells a leader which replicas stop, and whether they hold up its clients or its hand-over to another replica.
+    pub(super) fn review_stops(&mut self, cx: &View<'_>) {
+        let has_clients = !self.report.is_idle && self.requests.stop == Stop::No;
+        let Some(leader) = self.leader_mut() else { return };
+        // After a failover, a replica that has stopped is still listed under the former primary.
+        let stopping = cx.others().filter(|(_, node)| node.shard == cx.me().shard && node.is_stopping());
+        let stays = |(key, node): (NodeKey, &Node)| cx.answers(key) && !node.no_failover;
+        let hands_over = cx.facts.is_in_manual_failover && cx.replicas().any(stays);
+        let hold_up = has_clients || hands_over;
+        let answers = |id: &NodeId| cx.nodes.find(id).is_some_and(|key| key == cx.myself || cx.answers(key));
+        leader.review_stops(stopping.map(|(_, node)| node.id).collect(), hold_up, answers);
     }
 
     /// Notes whether the process is about to end.

@@ -79,6 +79,8 @@ pub struct SyncReport {
     pub is_fenced: bool,
     /// On a leader, every copy that is awaited or has a link.
     pub replicas: Vec<(Member, Progress)>,
+    /// On a leader, whether no client has needed the other copies lately.
+    pub is_idle: bool,
 }
 
 /// How far a replica is.

@@ -89,7 +89,7 @@ impl SyncCommit {
     fn why_shard_waits(&self, cx: &View<'_>, shard: &Shard) -> Option<String> {
         let min = cx.settings.min_sync_replicas;
         let primary = &cx.nodes[cx.primary_or_myself()];
-        let has_leader = cx.is_replica() && !primary.has_failed() && !self.has_primary_resigned(cx);
+        let has_leader = cx.is_replica() && !primary.has_failed() && !self.has_primary_resigned();
         let has_other_record = self.report.offered.is_some_and(|term| term.record != shard.known().name);
         Some(match &shard.part {
             Part::Leader(leader) if leader.following() < min => {

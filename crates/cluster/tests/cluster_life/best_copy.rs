@@ -183,17 +183,26 @@ fn a_primary_that_came_back_does_not_wait_for_ever_for_a_sick_replica() {
 }
 
 #[test]
-fn a_primary_that_is_back_soon_replaces_a_successor_that_has_died() {
-    for (away_ms, stands) in [(500, true), (20_000, false)] {
+fn a_former_primary_gives_its_successor_ten_node_timeouts_to_come_back() {
+    for (away_ms, returns, leads) in [(500, false, true), (500, true, false), (3_600_000, false, false)] {
         let mut world = world(1);
         world.kill(0);
         world.run_until(500, "it is replaced", |world| world.leads(3));
-        world.run_for(100);
+        world.run_for(300);
+        let kept = writes(&world, 3);
         world.kill(3);
         world.start(0);
-        world.with_node(0, |cluster, now| cluster.handle_stored_at(now, now - away_ms));
+        world.with_node(0, |cluster, now| cluster.handle_stored_at(now - away_ms));
+        world.run_for(NODE_TIMEOUT);
+        // nodes.conf keeps what it knows.
+        restart(&mut world, &[0]);
+        world.run_while(9 * NODE_TIMEOUT, "it waits", |world| !world.leads(0));
+        if returns {
+            world.start(3);
+            serves(&mut world, 3, &kept);
+        }
         world.run_for(3 * NODE_TIMEOUT);
-        assert_eq!(world.leads(0) && world.is_ok(0), stands, "{}", world.describe());
+        assert_eq!(world.leads(0) && world.is_ok(0), leads, "{}", world.describe());
     }
 }
 
@@ -245,16 +254,17 @@ fn a_replica_that_reaches_too_few_voters_leaves_the_shard_to_its_sibling() {
 }
 
 #[test]
-fn a_former_primary_that_has_heard_its_successor_serve_does_not_stand_unsynced() {
+fn a_former_primary_that_waits_for_its_full_sync_replaces_a_successor_that_stays_away() {
     let mut world = world(1);
     world.kill(0);
     world.run_until(500, "it is replaced", |world| world.leads(3));
     world.start(0);
     world.members[0].data.is_stopped = true;
-    world.with_node(0, |cluster, now| cluster.handle_stored_at(now, now - 500));
+    world.with_node(0, |cluster, now| cluster.handle_stored_at(now - 500));
     world.run_for(1000);
     world.kill(3);
-    world.run_while(3 * NODE_TIMEOUT, "it waits", |world| !world.leads(0));
+    world.run_while(9 * NODE_TIMEOUT, "it waits", |world| !world.leads(0));
+    world.run_until(3 * NODE_TIMEOUT, "it takes over", |world| world.leads(0));
 }
 
 #[test]
@@ -396,4 +406,91 @@ fn an_open_link_that_brings_nothing_costs_no_second_node_timeout() {
     world.run_for(500);
     world.kill(0);
     world.run_until(NODE_TIMEOUT + 500, "it takes over", |world| world.leads(3));
+}
+
+#[test]
+fn a_vote_that_finds_no_link_to_the_candidate_is_sent_again() {
+    let mut world = world(1);
+    world.kill(0);
+    // Each link of a voter to the candidate breaks until it has voted.
+    while !world.members[1].log.contains("Failover auth granted") {
+        let is_its_link = |&wire: &usize| world.network.wires[wire].ends.map(|(member, ..)| member) == [1, 3];
+        Vec::from_iter((0..world.network.wires.len()).filter(is_its_link))
+            .into_iter()
+            .for_each(|wire| world.break_wire(wire));
+        world.run_for(1);
+    }
+    world.run_until(1000, "it is elected", |world| world.leads(3));
+    assert_eq!(world.members[3].log.matches("Starting a failover election").count(), 1);
+}
+
+#[test]
+fn a_failure_from_nodes_conf_ends_with_the_first_answer() {
+    let mut world = world(1);
+    let primary = world.id(0);
+    [0, 3].into_iter().for_each(|index| world.kill(index));
+    world.run_until(3 * NODE_TIMEOUT, "it has failed", |world| world.flags(1, &primary) == "master,fail");
+    world.run_for(100);
+    restart(&mut world, &[1]);
+    assert_eq!(world.flags(1, &primary), "master,fail");
+    world.start(0);
+    world.run_until(500, "it is up", |world| world.flags(1, &primary) == "master");
+}
+
+#[test]
+fn a_replica_that_is_promoted_while_a_node_takes_it_for_failed_is_up_with_its_first_answer() {
+    let mut world = world(2);
+    let replica = world.id(3);
+    world.freeze(3);
+    world.run_until(3 * NODE_TIMEOUT, "it has failed", |world| world.flags(4, &replica) == "slave,fail");
+    world.cut_one_way(&[4], &[3]);
+    world.thaw(3);
+    world.run_for(500);
+    world.with_node(3, |cluster, now| cluster.failover(now, FailoverKind::Force)).expect("it has data");
+    world.run_until(NODE_TIMEOUT, "that is known", |world| world.flags(4, &replica) == "master,fail");
+    world.heal();
+    world.run_until(NODE_TIMEOUT, "it is up", |world| world.flags(4, &replica) == "master");
+}
+
+#[test]
+fn a_primary_outbids_a_silent_winner_also_after_its_second_start() {
+    let mut world = world(1);
+    world.members[3].disk.hangs_at = Some("myself,master");
+    world.kill(0);
+    world.run_until(500, "it is elected", |world| world.leads(3));
+    world.freeze(3);
+    let won = world.node(3).my_config_epoch();
+    world.start(0);
+    world.run_for(1000);
+    restart(&mut world, &[0]);
+    world.run_until(6 * NODE_TIMEOUT, "it serves", |world| world.is_ok(0));
+    assert!(world.leads(0) && world.node(0).my_config_epoch() > won);
+}
+
+#[test]
+fn a_winner_holds_writes_until_its_role_is_on_disk() {
+    for hangs in [true, false] {
+        let mut world = world(1);
+        world.members[3].disk.hangs_at = hangs.then_some("myself,master");
+        world.kill(0);
+        world.run_until(500, "it is elected", |world| world.leads(3));
+        world.run_for(100);
+        assert_eq!(world.node(3).routing_map().holds_writes, hangs);
+    }
+}
+
+#[test]
+fn a_replica_that_has_missed_the_failover_waits_for_the_new_primary_too() {
+    let mut world = world(2);
+    world.freeze(6);
+    world.kill(0);
+    world.run_until(2 * NODE_TIMEOUT, "it is replaced", |world| world.leads(3));
+    world.run_for(300);
+    let kept = writes(&world, 3);
+    world.kill(3);
+    world.members[6].settings.replica_validity_factor = 0;
+    restart(&mut world, &[6]);
+    world.run_while(9 * NODE_TIMEOUT, "it waits", |world| !world.leads(6));
+    world.start(3);
+    serves(&mut world, 3, &kept);
 }

@@ -341,7 +341,9 @@ fn nodes_that_start_in_any_order_among_faults_found_one_cluster() {
         world.run_until(40 * NODE_TIMEOUT, &format!("seed {seed}: all is well in the end"), is_well);
         for member in &world.members {
             let text = String::from_utf8_lossy(member.disk.text());
-            ballots.extend(text.split_once(" founded ").map(|(_, ballot)| ballot.to_owned()));
+            ballots.extend(
+                text.split_whitespace().skip_while(|word| *word != "founded").nth(1).map(str::to_owned),
+            );
         }
         assert_eq!(
             (primaries(&world).len(), ballots.len()),

@@ -35,7 +35,7 @@ impl Referee {
         let (current_epoch, config_epoch) = (number(16), number(24));
         if kind_of(bytes) == Some(kind::AUTH_ACK) {
             let before = self.votes.insert((id, current_epoch), to);
-            assert_eq!(before, None, "{from} voted twice in epoch {current_epoch}");
+            assert!(before.is_none_or(|it| it == to), "{from} voted for two nodes in epoch {current_epoch}");
         }
         if kind_of(bytes) == Some(kind::MODULE) {
             *self.modules.entry((from, bytes[2256..2264].to_vec())).or_default() += 1;

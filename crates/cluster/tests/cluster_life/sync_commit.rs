@@ -254,6 +254,50 @@ fn a_member_is_dropped_before_it_stops_or_goes_to_another_shard() {
 }
 
 #[test]
+fn a_member_that_stops_stays_in_the_set_until_a_client_needs_it() {
+    let mut world = in_sync(1);
+    world.members[0].data.sync.is_idle = true;
+    world.with_node(3, |cluster, now| cluster.hand_over(now));
+    world.run_until(LEASE, "it may stop", |world| !world.node(3).awaits_drop());
+    world.kill(3);
+    world.run_for(100);
+    assert_eq!(world.status(0).members.len(), 2);
+    world.members[0].data.sync.is_idle = false;
+    world.run_until(200, "it is dropped", |world| world.status(0).members.len() == 1);
+}
+
+#[test]
+fn a_member_that_has_stopped_holds_up_neither_a_hand_over_nor_the_clients_of_a_successor() {
+    for crashes in [false, true] {
+        let mut world = in_sync(2);
+        world.members[0].data.sync.is_idle = true;
+        let stopped = world.node(6).my_id();
+        world.with_node(6, |cluster, now| cluster.hand_over(now));
+        world.run_for(100);
+        world.kill(6);
+        match crashes {
+            true => world.kill(0),
+            false => assert!(world.with_node(0, |cluster, now| cluster.hand_over(now))),
+        }
+        world.run_until(if crashes { 4 * NODE_TIMEOUT } else { LEASE / 2 }, "it leads", |world| {
+            world.serves(3)
+        });
+        world.run_for(200);
+        assert!(world.status(3).members.iter().all(|member| member.node != stopped));
+    }
+}
+
+#[test]
+fn a_leader_that_stops_keeps_its_last_replica_in_the_set() {
+    let mut world = in_sync(1);
+    world.freeze(3);
+    world.with_node(0, |cluster, now| cluster.hand_over(now));
+    world.run_while(2 * NODE_TIMEOUT, "it is a member", |world| world.status(0).members.len() == 2);
+    world.with_node(0, |cluster, now| cluster.stay(now));
+    world.await_set(0, 1);
+}
+
+#[test]
 fn the_only_primary_stops_when_its_successor_no_longer_needs_its_vote() {
     let mut world = World::with_replicas_seeded(0, 1, 1, |_| settings(true));
     world.run_until(NODE_TIMEOUT, "the replica joins", |world| world.status(0).members.len() == 2);

@@ -19,6 +19,8 @@ pub struct SyncData {
     feeds: BTreeMap<Member, Feed>,
     /// When the leader last paused for a manual failover. Earlier acknowledgements give no lease.
     paused_ms: u64,
+    /// Whether a leader tells that it has no clients.
+    pub is_idle: bool,
 }
 
 #[derive(Debug, Default)]
@@ -111,6 +113,7 @@ impl World {
             offered: sync.offered,
             is_fenced,
             replicas: sync.feeds.iter().map(|(member, feed)| (*member, progress(feed))).collect(),
+            is_idle: sync.is_idle,
         };
         self.with_node(index, |cluster, now| cluster.set_sync_report(now, report));
     }

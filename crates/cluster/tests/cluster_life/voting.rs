@@ -67,7 +67,8 @@ fn one_vote_an_epoch_and_it_survives_a_restart() {
     fail(&mut machine, &one, &primary);
     assert!(is_granted(&machine.say(&one, one.from, Body::AuthRequest)));
     let outputs = machine.say(&one, one.from, Body::AuthRequest);
-    assert!(!is_granted(&outputs) && log(&outputs).is_empty(), "it repeats itself, and has our vote");
+    let is_saved = outputs.iter().any(|output| matches!(output, Output::Save { .. }));
+    assert!(is_granted(&outputs) && !is_saved && log(&outputs).is_empty(), "our vote may have been lost");
     let outputs = machine.say(&other, other.from, Body::AuthRequest);
     assert!(!is_granted(&outputs) && log(&outputs).contains("already voted for epoch 6"));
     let save = machine.cluster.save_config(machine.now);

@@ -189,6 +189,12 @@ pub const SYNC_WAITS: Problem = problem(
     "Sync commit waits",
     "Check the nodes that it waits for, and the cluster bus to them.",
 );
+pub const SLOW_MEMBER: Problem = problem(
+    Warning,
+    5,
+    "A replica slows the writes of its shard",
+    "With sync commit, each write waits for its answer. Check its disk, and then its load and the network to it.",
+);
 pub const SINGLE_COPY: Problem = problem(
     Warning,
     5,

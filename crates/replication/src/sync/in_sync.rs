@@ -65,7 +65,18 @@ struct Replica<C> {
     lacks: Option<(u64, u64)>,
     /// Whether it has acknowledged the last such offset soon.
     was_quick: bool,
+    /// How long its last acknowledgements of such offsets have taken.
+    answers_us: [u64; 3],
     lease_until_us: u64,
+}
+
+/// How slow an awaited copy is, in microseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Delay {
+    /// For how long it has left bytes unacknowledged.
+    pub lag_us: u64,
+    /// How long the quickest of its last three acknowledgements has taken. One slow answer does not count.
+    pub answer_us: u64,
 }
 
 /// The copies of one term. `C` is the name of a copy.
@@ -129,9 +140,12 @@ impl<C: Clone + Eq> InSync<C> {
         })
     }
 
-    /// Returns the awaited copies, and for how long each has left bytes unacknowledged.
-    pub fn lags_us(&self, now_us: u64) -> impl Iterator<Item = (C, u64)> + '_ {
-        self.awaited().map(move |copy| (copy.name.clone(), copy.lag_us(now_us)))
+    /// Returns the awaited copies, and how slow each is.
+    pub fn delays(&self, now_us: u64) -> impl Iterator<Item = (C, Delay)> + '_ {
+        self.awaited().map(move |copy| {
+            let answer_us = copy.answers_us.into_iter().fold(u64::MAX, u64::min);
+            (copy.name.clone(), Delay { lag_us: copy.lag_us(now_us), answer_us })
+        })
     }
 
     /// Takes the times of a new configuration.
@@ -203,7 +217,9 @@ impl<C: Clone + Eq> InSync<C> {
         copy.lease_until_us =
             copy.lease_until_us.max(at_us.map_or(0, |at_us| at_us.saturating_add(lease_us)));
         if copy.lacks.is_some_and(|(lacked, _)| offset >= lacked) {
-            copy.was_quick = copy.lag_us(now_us) <= near_us;
+            let took_us = copy.lag_us(now_us);
+            copy.was_quick = took_us <= near_us;
+            copy.answers_us = [copy.answers_us[1], copy.answers_us[2], took_us];
             copy.lacks = (offset < end).then_some((end, now_us));
         }
         !was_in_sync
@@ -260,6 +276,7 @@ impl<C: Clone + Eq> InSync<C> {
                 joins_at: None,
                 lacks: Some((self.end.offset, now_us)),
                 was_quick: false,
+                answers_us: [0; 3],
                 lease_until_us: 0,
             });
         }
@@ -388,6 +405,17 @@ mod tests {
         assert_eq!([progress(&term, 5_400), progress(&term, 5_401)], [[Synced], [Lagging]]);
         term.set_awaited(&[], 5_500);
         assert_eq!(progress(&term, 5_500), []);
+    }
+
+    #[test]
+    fn a_copy_is_slow_after_three_slow_answers() {
+        let mut term = term(&[1]);
+        let answers = [(11, 5), (12, 300), (13, 200), (14, 400), (15, 7)].map(|(number, took_us)| {
+            grow(&mut term, number, 0, number * 1_000);
+            term.handle_held(1, 10 * number, 300, number * 1_000 + took_us);
+            term.delays(0).next().expect("it is awaited").1.answer_us
+        });
+        assert_eq!(answers, [0, 0, 200, 200, 7]);
     }
 
     #[test]

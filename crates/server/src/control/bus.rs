@@ -185,10 +185,7 @@ fn save_at_start(
     if parts.loads {
         cluster.await_keys();
     }
-    parts
-        .stored_at_ms
-        .into_iter()
-        .for_each(|at_ms| cluster.handle_stored_at(runtime::clock::unix_ms(), at_ms));
+    parts.stored_at_ms.into_iter().for_each(|at_ms| cluster.handle_stored_at(at_ms));
     cluster.handle_loaded(runtime::clock::unix_ms(), parts.stored_offset);
     cluster.handle_routing_applied(runtime::clock::unix_ms(), version);
     while let Some(output) = cluster.poll_output() {
@@ -386,7 +383,7 @@ impl Driver {
 
     /// Begins a lease if the node has none and needs one. With its first replica it can be replaced before its next tick.
     fn begin_lease(&mut self) {
-        if !self.facts.bus.has_lease() {
+        if !self.facts.bus.has_lease() && !canary::is_planted(canary::Bug::LeaseBeginsLate) {
             let now_ms = self.clock.now_ms();
             self.renew_lease(now_ms);
         }

@@ -24,6 +24,8 @@ struct Line {
     unfinished: AtomicI64,
     /// The lowest log number for which a reply of the core waits, if one does.
     awaited_commit: AtomicU64,
+    /// When its replies have last waited for the replicas.
+    unconfirmed_us: AtomicU64,
 }
 
 /// What the hub shows of sync commit: the fields of [`Confirmed`], each of which is true by itself. They change often, so they have
@@ -167,6 +169,16 @@ impl Lines {
     pub fn await_confirmed(&self, core: usize) -> Confirmed {
         self.await_confirmed.add(core);
         self.confirmed()
+    }
+
+    /// Notes that replies of a core wait for the replicas at this time of the boot clock.
+    pub fn set_unconfirmed(&self, core: usize, now_us: u64) {
+        self.lines[core].unconfirmed_us.store(now_us, Ordering::Relaxed);
+    }
+
+    /// Returns when a reply of any core has last waited for the replicas.
+    pub fn unconfirmed_us(&self) -> u64 {
+        self.lines.iter().map(|line| line.unconfirmed_us.load(Ordering::Relaxed)).max().unwrap_or(0)
     }
 
     /// Asks for a round trip to the replicas, and returns its number.

@@ -126,6 +126,18 @@ pub enum Bug {
     SpreadNeverEnds,
     /// The target of a move shows the keys that its source has shown.
     MovedKeysCountTwice,
+    /// A node that has not caught up with a new primary does not wait for that one to come back.
+    ReplacedPrimaryStands,
+    /// A primary that has restarted serves under its old epoch, although a silent replica may have won an election.
+    SilentWinnerStays,
+    /// With sync commit, a member that stops is dropped although that helps no client.
+    StoppingMemberIsDropped,
+    /// With sync commit, the copy of a leader loses its name when the disk is full.
+    FullDiskEndsName,
+    /// A candidate gives up after two node timeouts, however slow the disks are.
+    CandidateIsHasty,
+    /// The lease of a primary that has got its first replica begins at the next tick.
+    LeaseBeginsLate,
 }
 
 thread_local! {

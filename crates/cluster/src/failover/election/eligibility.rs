@@ -6,7 +6,7 @@
 //! 2. A primary that seems to have crashed and still feeds us is behind a firewall, and may acknowledge writes until its node
 //!    timeout. We stand when its stream has ended, or when that time is over.
 //! 3. A copy has to be recent enough: current before the node timeout (`evidence.rs`), and not too old after it. A copy that is at
-//!    least as good as a sibling's recent one is recent, too. Otherwise the worse one would win.
+//!    least as good as a sibling's recent one is recent, too. Otherwise the worse one would win. `behind.rs` has a further wait.
 
 use crate::failover::best_copy;
 use crate::failover::replication::Replication;
@@ -50,12 +50,11 @@ impl Cluster {
 
     /// Rule 3: returns why this replica's copy is not recent enough to replace its primary, or `None` if it is.
     fn outdated_by(&self, now_ms: u64, primary: NodeKey) -> Option<&'static str> {
+        let waits = self.behind.waits(&self.view());
         match () {
             // Old data is better than none. A member lacks nothing.
             () if self.election.primary_is_empty || self.sync.is_member(&self.view()) => None,
-            () if self.stopped_first => {
-                Some("This replica was shut down before its master, which may come back with newer data.")
-            }
+            () if waits.is_some() => waits,
             () if self.is_data_too_old(now_ms) => Some(
                 "Disconnected from master for longer than allowed. Please check the \
                  'cluster-replica-validity-factor' configuration option.",
@@ -106,8 +105,8 @@ impl Cluster {
     fn is_data_too_old(&self, now_ms: u64) -> bool {
         let timeout = self.settings.node_timeout_ms;
         let factor = u64::from(self.settings.replica_validity_factor);
-        let age =
-            now_ms.saturating_sub(self.replication.last_heard_ms.max(self.replication_orders.led_until_ms));
+        let age = now_ms
+            .saturating_sub(self.replication.last_heard_ms.max(self.behind.fresh_until_ms(&self.view())));
         let age = if age > timeout { age - timeout } else { age };
         factor != 0
             && age > self.settings.ping_replica_period_ms.saturating_add(timeout.saturating_mul(factor))

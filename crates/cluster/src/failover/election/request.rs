@@ -2,12 +2,12 @@
 //!
 //! 1. The epoch is on disk before any node hears of it (but see rule 4). A vote counts only for the epoch in its header.
 //!    Voters vote once an epoch, and candidates vote for themselves. So an epoch has one winner.
-//! 2. A voter refuses as long as it has not heard that the primary failed. So we repeat our request in the same epoch,
-//!    at growing intervals. A node that has voted does not vote again.
-//! 3. If another election has used our epoch or a later one, the missing votes will not come. We begin again, and
-//!    wait longer for the votes each time. The candidates of several shards take turns (`candidates.rs`).
+//! 2. A voter refuses as long as it has not heard that the primary failed, and a vote can be lost. So we repeat our request in the
+//!    same epoch, at growing intervals.
+//! 3. If another election has used our epoch or a later one, the missing votes may not come. Then, or after two node timeouts, we begin
+//!    again. We wait longer each time, because disks may be slow. The candidates of several shards take turns (`candidates.rs`).
 //! 4. In a manual failover clients wait, so the request leaves while the epoch is being saved, and the voters save at the
-//!    same time. If a power cut makes us ask in the same epoch again, those who have voted do not vote again. We lead when the
+//!    same time. If a power cut makes us ask in the same epoch again, nobody else has got those votes. We lead when the
 //!    epoch is on disk, and only if the primary will hold its writes for as long again as that took: the role has to be saved, too.
 //! 5. Elections of several shards may begin at the same moment, and so in the same epoch. When a rival has won that
 //!    epoch, we take the next one. If the votes are split, rule 3 applies.
@@ -24,6 +24,7 @@ use crate::moves::imports::UNHEARD_EPOCHS;
 use crate::ownership::slots::SEIZING_EPOCHS;
 use crate::wire::codec::{kind, Body};
 use crate::LogLevel;
+use canary::{is_planted, Bug};
 use std::collections::BTreeSet;
 
 /// The time between the first request and its repetition. It doubles each time, up to the longest.
@@ -31,6 +32,8 @@ const FIRST_REPEAT_MS: u64 = 100;
 const LONGEST_REPEAT_MS: u64 = 2000;
 /// Votes arrive within a round trip and a save. After this time we give up an epoch that others have used. It doubles with each try.
 const VOTES_ARRIVE_MS: u64 = 200;
+/// How often the whole time for the votes doubles.
+const MOST_DOUBLINGS: u32 = 3;
 /// How long the candidate of another shard may take for its turn. It grows with each of our first tries, because disks may be slow.
 const TURN_MS: u64 = 150;
 const LONGEST_TURN_MS: u64 = 600;
@@ -177,15 +180,23 @@ impl Cluster {
         }
         // The voters' disks may be as slow as ours.
         let saved_ms = *request.saved_ms.get_or_insert(now_ms);
-        let arrive_ms = (VOTES_ARRIVE_MS << self.election.tries.saturating_sub(1).min(16))
-            + 2 * saved_ms.saturating_sub(request.sent_ms);
+        let save_ms = saved_ms.saturating_sub(request.sent_ms).min(timeout);
+        let arrive_ms = (VOTES_ARRIVE_MS << self.election.tries.saturating_sub(1).min(16)) + 2 * save_ms;
+        let doublings = self.election.tries.saturating_sub(1).min(MOST_DOUBLINGS);
+        let timeout = match is_planted(Bug::CandidateIsHasty) {
+            true => timeout,
+            false => timeout.saturating_mul(1 << doublings).saturating_add(2 * save_ms),
+        };
         let is_overtaken = current_epoch > request.epoch;
         let is_contested = is_overtaken || request.has_rival;
         if now_ms.abs_diff(saved_ms) >= if is_contested { arrive_ms.min(timeout) } else { timeout } {
-            // Rule 3. Other candidates that asked at the same time draw another moment, too.
+            // Rule 3. Other candidates that asked at the same time draw another moment, too. The moments have to be further apart
+            // than a save takes, because nobody hears of a request earlier.
             self.election.request = None;
             self.election.may_begin_early = false;
-            self.election.start_ms = now_ms + self.rng.below(RANDOM_DELAY_MS) as u64;
+            self.election.start_ms = now_ms
+                + self.rng.below(RANDOM_DELAY_MS + 2 * save_ms as usize) as u64
+                + self.election.rank * 3 * save_ms;
             return;
         }
         if now_ms >= request.repeat_ms && !is_overtaken {

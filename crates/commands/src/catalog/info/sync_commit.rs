@@ -24,11 +24,15 @@ pub(super) fn write(report: &mut Report, status: &SyncStatus, facts: &SyncFacts,
     if status.leads {
         report.field("sync_commit_offset", facts.committed_offset);
         report.field("sync_commit_has_lease", u8::from(facts.has_lease));
-        for (number, (node, lag_ms)) in facts.awaited.iter().enumerate() {
+        for (number, (node, delay)) in facts.awaited.iter().enumerate() {
             report.row(
                 "sync_commit_awaited",
                 number,
-                [("node", Value::from(node.to_string())), ("lag_ms", (*lag_ms).into())],
+                [
+                    ("node", Value::from(node.to_string())),
+                    ("lag_ms", (delay.lag_us / 1_000).into()),
+                    ("answer_ms", (delay.answer_us / 1_000).into()),
+                ],
             );
         }
     }

@@ -1,7 +1,7 @@
 //! Facts of replication: this node's primary, its replicas, and the state of the links to them.
 
 use super::PersistenceFacts;
-use replication::sync::Periods;
+use replication::sync::{Delay, Periods};
 use replication::ReplicationId;
 use std::sync::Arc;
 
@@ -76,8 +76,8 @@ pub struct SyncFacts {
     pub periods: Periods,
     /// On a leader, the offset up to which all awaited copies hold the stream.
     pub committed_offset: u64,
-    /// On a leader, the nodes of these copies, and for how many milliseconds each has left bytes unacknowledged.
-    pub awaited: Vec<(cluster::NodeId, u64)>,
+    /// On a leader, the nodes of these copies, and how slow each is.
+    pub awaited: Vec<(cluster::NodeId, Delay)>,
     /// Whether the node leads, and answers reads without a round trip.
     pub has_lease: bool,
 }

@@ -172,7 +172,8 @@ impl Core {
                 // Every key is this node's own now.
                 false => self.roles.own_keys.clear(),
             }
-            if self.engine.may_expire() {
+            let came_back = self.engine.facts().routing.as_ref().is_some_and(|map| map.came_back);
+            if self.engine.may_expire() && !came_back {
                 self.engine.stopwatch.begin();
                 let has_removed = self.expire_cycle(now_ms);
                 self.engine.totals_mut().expire_ns += self.note_event(LatencyEvent::ExpireCycle);

@@ -85,6 +85,15 @@ impl Log {
         tracing::info!("New replication ID is {}; the former is valid up to here", self.history().id());
     }
 
+    /// Goes back to the former id if nothing has been written under the present one. Returns whether that is so.
+    pub fn take_back_branch(&self) -> bool {
+        let is_taken_back = self.history_mut().take_back_branch();
+        if is_taken_back {
+            self.store_id();
+        }
+        is_taken_back
+    }
+
     /// Takes over the history of data that was loaded.
     pub fn adopt_history(&self, id: ReplicationId, offset: u64) {
         self.history_mut().adopt(id, offset, self.backlog_size());

@@ -58,6 +58,8 @@ pub struct Replica {
     pub since_ms: u64,
     /// With sync commit, the round trip to the in-sync set for which its snapshot waits, or 0.
     pub round: u64,
+    /// Whether the replica comes back to a shard that has had a failover, so that its snapshot does not wait for further replicas.
+    pub has_returned: bool,
     /// Whether the replica's snapshot is being written to a file.
     pub awaits_file: bool,
     /// Whether the history has got a new id that the replica does not know. Such a replica gets nothing more, and has
@@ -243,6 +245,10 @@ impl Replication {
             Some(copy) => (self.link_copy(id, copy), 0),
             None => (None, self.ask_round_for_snapshot()),
         };
+        let has_data = known.as_ref().is_some_and(|(id, _)| id != b"?");
+        let has_returned = self.env.config().cluster_enabled()
+            && self.log.history().former().is_some()
+            && (has_data || !self.has_replicas());
         let mut replica = Replica {
             feeder,
             peer: stream.peer_addr(),
@@ -252,6 +258,7 @@ impl Replication {
             writing_since_ms: None,
             since_ms: now_ms,
             round,
+            has_returned,
             awaits_file: false,
             is_outdated: false,
             outlet: stream.outlet().map(Arc::new),
@@ -260,6 +267,7 @@ impl Replication {
         term.into_iter().for_each(|term| replica.queue(Item::text(term.line())));
         tracing::info!("Replica {} asks for synchronization", replica.name());
         let (mut down, history) = (self.downstream.borrow_mut(), self.log.history());
+        down.has_unknown_id = false;
         let wanted =
             known.ok_or(FullSyncNeeded::Asked).and_then(|(id, from)| history.can_continue(&id, from));
         match wanted {

@@ -30,6 +30,7 @@ impl Downstream {
                 id,
                 facts: replica.feeder.facts(),
                 since_ms: replica.since_ms,
+                has_returned: replica.has_returned,
                 is_silent: replica.feeder.is_silent(),
             })
             .collect()

@@ -89,6 +89,8 @@ struct Downstream {
     imports: BTreeMap<u64, LinkClient>,
     /// Whether the cluster lets no replica synchronise.
     refuses_replicas: bool,
+    /// Whether the history has the id that it got at the start, and no replica has heard that.
+    has_unknown_id: bool,
     waits: Waits<Waiter>,
     /// The offset of the stream after the last request for acknowledgements.
     asked_at: u64,

@@ -9,6 +9,8 @@ pub struct Waiting<'a> {
     pub facts: &'a ReplicaFacts,
     /// When it connected, unix milliseconds.
     pub since_ms: u64,
+    /// Whether it comes back to a shard that has had a failover.
+    pub has_returned: bool,
     /// Whether it has asked by SYNC, and not by PSYNC.
     pub is_silent: bool,
 }
@@ -46,9 +48,13 @@ impl Policy {
     /// Returns whether replicas have waited for a snapshot long enough.
     pub fn is_due(&self, waiting: &[Waiting<'_>], now_ms: u64) -> bool {
         let Some(first_ms) = waiting.iter().map(|replica| replica.since_ms).min() else { return false };
-        // More replicas may come soon, and would have to wait for the next snapshot. With sync commit, the shard lacks a copy meanwhile.
-        let may_wait = self.is_diskless
-            && waiting.iter().all(|replica| replica.facts.eof && replica.facts.copy.is_none());
+        // More replicas may come soon, and would have to wait for the next snapshot. After a failover, or with sync commit, the shard
+        // lacks a copy meanwhile.
+        let is_urgent = |replica: &Waiting<'_>| {
+            replica.has_returned && !replica.facts.snapshot_only || replica.facts.copy.is_some()
+        };
+        let may_wait =
+            self.is_diskless && waiting.iter().all(|replica| replica.facts.eof && !is_urgent(replica));
         let are_enough = self.enough > 0 && waiting.len() >= self.enough;
         !may_wait || are_enough || now_ms.abs_diff(first_ms) >= self.delay_ms
     }
@@ -88,7 +94,13 @@ mod tests {
     fn waiting(all: &[ReplicaFacts]) -> Vec<Waiting<'_>> {
         (0..)
             .zip(all)
-            .map(|(id, facts)| Waiting { id, facts, since_ms: 1000 * id, is_silent: false })
+            .map(|(id, facts)| Waiting {
+                id,
+                facts,
+                since_ms: 1000 * id,
+                has_returned: false,
+                is_silent: false,
+            })
             .collect()
     }
 
@@ -99,6 +111,13 @@ mod tests {
         assert!(Policy { enough: 2, ..DISKLESS }.is_due(&waiting(&two), 1_000));
         assert!(ON_DISK.is_due(&waiting(&two), 1_000) && DISKLESS.is_due(&waiting(&old), 1_000));
         assert!(!ON_DISK.is_due(&[], 9_000) && ON_DISK.offer(&[]).is_none());
+    }
+
+    #[test]
+    fn a_replica_that_returns_after_a_failover_gets_its_snapshot_at_once() {
+        let facts = [reads(12, true)];
+        let returned = waiting(&facts).into_iter().map(|replica| Waiting { has_returned: true, ..replica });
+        assert!(DISKLESS.is_due(&Vec::from_iter(returned), 0));
     }
 
     #[test]

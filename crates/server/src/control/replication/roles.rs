@@ -47,6 +47,8 @@ impl Replication {
         self.log.load_imports(facts.imports);
         if !follows {
             self.begin_own_history(known.is_some(), "Process restarted").await;
+            // A repair has left writes out, which only a full sync brings back.
+            self.downstream.borrow_mut().has_unknown_id = known.is_some() && !facts.is_repaired;
         }
     }
 
@@ -115,8 +117,12 @@ impl Replication {
         if self.log.is_kept() {
             self.env.until(|| self.log.stream().has_passed(highest)).await;
             self.log.end().await;
-            // Without a log of its own, the node has just started, and goes on in the database that its files tell.
-            self.upstream.borrow_mut().db = 0;
+            // A primary that was replaced while it was down can continue under the id of its files, which its successor knows.
+            let has_unknown_id = std::mem::take(&mut self.downstream.borrow_mut().has_unknown_id);
+            // Then, or without a log of its own, the stream goes on in the database that the files tell.
+            if !(has_unknown_id && self.log.take_back_branch()) {
+                self.upstream.borrow_mut().db = 0;
+            }
         }
     }
 

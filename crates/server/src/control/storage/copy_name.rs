@@ -8,6 +8,8 @@
 //! 1. Without an AOF there is no file, except between the last snapshot of a stop and the next start.
 //! 2. A new name is told when its file is there, if it can have one. Otherwise a crash just then would end the only member.
 //! 3. A stored name ends if the AOF turns out to lack something: it was repaired, or it ends before its [`Watermark`].
+//! 4. If a write to the AOF fails, a replica ends its promise, so that its leader need not wait. A primary keeps it: it takes no more
+//!    writes anyway, and may be the last member with a promise if all disks are full.
 
 use super::places::beside_nodes_conf;
 use super::watermark::WatermarkFile;
@@ -294,17 +296,21 @@ impl Storage {
             return Some(CopyName { record, name, lasts: snapshot.clone(), failed_length: None });
         }
         let aof = aof.as_ref().filter(|aof| !aof.is_single)?;
-        let (manifest, is_healthy) = (aof.manifest.clone(), aof.appender.fault().is_none());
-        let lasts = match self.env.config().appendfsync() == AppendFsync::Always
-            || matches!(state.stop, Stop::Fsyncs)
-        {
-            true => Lasts::Fsynced(manifest),
-            // After a failed fsync, the kernel may drop what was written.
-            false => Lasts::Written { boot: state.boot.clone().filter(|_| is_healthy)?, manifest },
-        };
-        let wanted = Some(CopyName { record, name, lasts, failed_length: None });
-        let may_promise = is_healthy && aof.appender.is_complete() || state.file.as_ref() == Some(&wanted);
-        wanted.filter(|_| may_promise)
+        let (manifest, appender) = (aof.manifest.clone(), &aof.appender);
+        let is_fsynced =
+            self.env.config().appendfsync() == AppendFsync::Always || matches!(state.stop, Stop::Fsyncs);
+        let named = |lasts| Some(CopyName { record, name, lasts, failed_length: None });
+        let fsynced = named(Lasts::Fsynced(manifest.clone()));
+        let written = named(Lasts::Written { boot: state.boot.clone()?, manifest });
+        if appender.fault().is_none() && appender.is_complete() {
+            return if is_fsynced { fsynced } else { written };
+        }
+        // After a failed fsync the AOF is not complete, because the kernel may drop what was written.
+        let is_primary = !self.replication.get().has_primary() && !is_planted(Bug::FullDiskEndsName);
+        let keeps_written = appender.fault().is_none() || appender.is_complete() && is_primary;
+        let file = state.file.clone().flatten();
+        let stays = is_fsynced && file == fsynced || keeps_written && file == written;
+        file.filter(|_| stays)
     }
 
     /// Writes the file, when all that was acknowledged is where it says.

@@ -89,10 +89,12 @@ impl App {
 
     /// Passes on what is confirmed. A client whose reply is void, or has waited for two node timeouts, loses its connection.
     pub(super) fn send_confirmed(&mut self, io: &mut dyn Io) {
+        let now_us = boot_us();
         let void_before_us =
-            boot_us().saturating_sub(self.core.config().cluster_node_timeout().saturating_mul(2_000));
+            now_us.saturating_sub(self.core.config().cluster_node_timeout().saturating_mul(2_000));
         self.release(io, self.lines.confirmed(), void_before_us);
         if !self.state.unconfirmed.is_empty() {
+            self.lines.set_unconfirmed(io.core(), now_us);
             let confirmed = self.lines.await_confirmed(io.core());
             self.release(io, confirmed, void_before_us);
         }

@@ -22,6 +22,9 @@ use runtime::control::Task;
 use std::cell::Ref;
 use std::rc::Rc;
 
+/// A leader is idle if no reply has waited for the replicas for so many microseconds. That is longer than a tick of the cores.
+const IDLE_US: u64 = 250_000;
+
 /// The part of this node in sync commit.
 #[derive(Default)]
 pub struct SyncCommit {
@@ -107,6 +110,7 @@ impl Replication {
                 .log
                 .copies(|copies| copies.progress(boot_us()).map(told).collect())
                 .unwrap_or_default(),
+            is_idle: boot_us() >= self.env.lines.unconfirmed_us() + IDLE_US,
         };
         let mut sync = self.sync.borrow_mut();
         let Some(bus) = self.env.bus.as_ref().filter(|_| sync.reported != report) else { return };
@@ -121,10 +125,7 @@ impl Replication {
         let of_leader = self.log.copies(|copies| SyncFacts {
             periods,
             committed_offset: copies.offset(),
-            awaited: copies
-                .lags_us(boot_us())
-                .map(|(member, lag_us)| (member.node, lag_us / 1_000))
-                .collect(),
+            awaited: copies.delays(boot_us()).map(|(member, delay)| (member.node, delay)).collect(),
             has_lease: boot_us() < copies.confirmed().lease_until_us,
         });
         of_leader.unwrap_or(SyncFacts { periods, ..SyncFacts::default() })
