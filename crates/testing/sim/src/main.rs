@@ -2,7 +2,7 @@
 
 use canary::{with_bug, Bug};
 use clap::{Parser, ValueEnum};
-use sim::fleet::{self, Plot, Summary, SyncRun, SYNC_CANARIES};
+use sim::fleet::{self, Pairs, Plot, Summary, SyncRun, SYNC_CANARIES};
 use sim::Failure;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -55,6 +55,8 @@ enum Part {
     Small,
     /// Only clusters with default settings, whose lost writes and time without service are judged
     Failovers,
+    /// Only pairs of faults. A seed has one first fault in one kind of cluster, and tries each second fault at each step of the recovery
+    Pairs,
     /// Only clusters of 200 nodes, in which a third of the primaries die at once. A seed needs minutes, and 8 GB
     Large,
 }
@@ -70,7 +72,7 @@ struct Options {
     /// The first seed
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// How many seeds to run [default: 1000, or no limit with --hours]
+    /// How many seeds to run [default: 1000, all different ones of pairs, or no limit with --hours]
     #[arg(long)]
     seeds: Option<u64>,
     /// Begin no seed after so many hours
@@ -88,6 +90,12 @@ struct Options {
     /// With sync: plant this bug, and play the plot that finds it. It needs a build with debug assertions
     #[arg(long, value_parser = find_canary)]
     plant: Option<(Bug, Plot)>,
+    /// With pairs: play only the pair with this number
+    #[arg(long)]
+    pair: Option<usize>,
+    /// With pairs: play only one in so many
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
+    one_in: u64,
     /// Print the log of the nodes
     #[arg(long)]
     log: bool,
@@ -103,9 +111,10 @@ fn find_canary(name: &str) -> Result<(Bug, Plot), String> {
 
 fn main() -> ExitCode {
     let options = Options::parse();
+    let usual = if options.part == Some(Part::Pairs) { Pairs::SEEDS } else { 1_000 };
     let (from, count) = match options.seed {
         Some(seed) => (seed, 1),
-        None => (options.from, options.seeds.unwrap_or(options.hours.map_or(1_000, |_| u64::MAX))),
+        None => (options.from, options.seeds.unwrap_or(options.hours.map_or(usual, |_| u64::MAX))),
     };
     if options.log {
         sim::log::start();
@@ -170,6 +179,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Search => fleet::run_search(seed).and_then(|_| fleet::run_search_in_cluster(seed)).map(print),
         Part::Small => fleet::run_small(seed).map(print),
         Part::Failovers => fleet::run_failovers(seed).map(print),
+        Part::Pairs => run_pairs(seed, options),
         Part::Large => fleet::run_mass_failure(seed, LARGE).map(print),
         Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
@@ -191,6 +201,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
                 fleet::run_atomic_move,
                 fleet::run_reports,
                 fleet::run_standstill,
+                fleet::run_early_standstill,
                 fleet::run_spreading,
                 fleet::run_rollout,
             ] {
@@ -208,4 +219,28 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             fleet::run(seed, options.length).map(print)
         }
     })
+}
+
+fn run_pairs(seed: u64, options: &Options) -> Result<(), Failure> {
+    let pairs = Pairs::of(seed)?;
+    let is_chosen = |&number: &usize| {
+        options.pair.map_or((seed + number as u64).is_multiple_of(options.one_in), |it| it == number)
+    };
+    let (mut played, mut failed) = (0, 0);
+    for number in (0..pairs.count()).filter(is_chosen) {
+        played += 1;
+        match pairs.run(number) {
+            Ok(_) => {}
+            Err(failure) if !options.keep_going => return Err(failure),
+            Err(Failure { what, .. }) => {
+                println!("seed {seed} fails: {}", what.lines().next().unwrap_or_default());
+                failed += 1;
+            }
+        }
+    }
+    println!("seed {seed}: {played} of {} pairs", pairs.count());
+    match failed {
+        0 => Ok(()),
+        _ => Err(Failure { seed, what: format!("{failed} pairs") }),
+    }
 }

@@ -1,6 +1,6 @@
 //! Runs a small fixed set of seeds in every test run, in chunks that run side by side. `make sim` runs more seeds.
 
-use sim::fleet::{self, Plot, Summary, SyncRun, SYNC_CANARIES};
+use sim::fleet::{self, Pairs, Plot, Summary, SyncRun, SYNC_CANARIES};
 use sim::Failure;
 
 /// How long a cluster runs here, and a node with a failing disk; seconds of simulated time.
@@ -319,6 +319,36 @@ fn with_default_settings_failovers_are_quick_and_lose_only_what_they_may() {
     assert!(runs.iter().any(|run| run.failovers > 0 && run.lost > 0), "{runs:#?}");
 }
 
+/// Plays one pair of faults of each seed. `make sim PART=pairs` plays all.
+fn run_some_pairs(seeds: impl Iterator<Item = u64>) {
+    run_all(seeds, |seed| Pairs::of(seed).and_then(|pairs| pairs.run(seed as usize * 31 % pairs.count())));
+}
+
+in_chunks!(
+    a_cluster_that_has_its_data_comes_back_after_two_faults,
+    run_some_pairs,
+    from_0: (0..Pairs::SEEDS).step_by(6),
+    from_4: (4..Pairs::SEEDS).step_by(6),
+);
+
+/// An empty primary waits for a replica with a slow disk. A primary wakes during a slow election, or before a frozen replica that has
+/// declared it failed.
+#[test]
+fn a_late_election_erases_nothing() {
+    for (seed, second) in
+        [(21, "SlowFsyncs of All"), (29, "SlowFsyncs of Replica"), (204, "Pause of Replica")]
+    {
+        let pairs = run_all([seed], Pairs::of).remove(0);
+        let numbers = pairs.ending_with(second).map(|number| number as u64);
+        assert!(!run_all(numbers, |number| pairs.run(number as usize)).is_empty());
+    }
+}
+
+#[test]
+fn a_primary_that_stands_still_with_a_new_replica_takes_no_write_beside_it() {
+    run_all(0..8, fleet::run_early_standstill);
+}
+
 #[test]
 fn a_third_of_the_primaries_are_replaced_together() {
     assert!(run_all(0..2, |seed| fleet::run_mass_failure(seed, 24)).iter().all(|run| run.failovers >= 4));
@@ -519,6 +549,51 @@ mod canary {
     #[test]
     fn a_write_while_the_bus_stands_still_is_noticed() {
         assert_found(Bug::WritesWithStalledBus, 0..1, fleet::run_standstill, &["beside its successor"]);
+    }
+
+    #[test]
+    fn a_lease_that_begins_late_is_noticed() {
+        assert_found(Bug::LeaseBeginsLate, 0..8, fleet::run_early_standstill, &["beside its successor"]);
+    }
+
+    /// Like [`assert_found`], for the pairs of a seed that have this second fault.
+    fn assert_found_in_pairs(bug: Bug, seed: u64, second: &str, sign: &str) {
+        let run = |seed| {
+            let pairs = Pairs::of(seed)?;
+            let result = pairs.ending_with(second).try_for_each(|number| pairs.run(number).map(drop));
+            result
+        };
+        assert_found(bug, seed..seed + 1, run, &[sign]);
+    }
+
+    #[test]
+    fn a_former_primary_that_erases_its_successor_is_noticed() {
+        assert_found_in_pairs(Bug::ReplacedPrimaryStands, 25, "Crash of Replica", "a write is erased");
+    }
+
+    #[test]
+    fn a_late_claim_that_erases_a_restarted_primary_is_noticed() {
+        assert_found_in_pairs(Bug::SilentWinnerStays, 25, "Pause of Replica", "a write is erased");
+    }
+
+    #[test]
+    fn a_stop_that_leaves_one_member_is_noticed() {
+        assert_found_in_pairs(
+            Bug::StoppingMemberIsDropped,
+            72,
+            "CrashForGood of Primary",
+            "worse than a kill",
+        );
+    }
+
+    #[test]
+    fn full_disks_that_end_all_memberships_are_noticed() {
+        assert_found_in_pairs(Bug::FullDiskEndsName, 73, "Crash of All", "does not recover");
+    }
+
+    #[test]
+    fn an_election_that_slow_disks_prevent_is_noticed() {
+        assert_found_in_pairs(Bug::CandidateIsHasty, 74, "CrashForGood of Primary", "is still down");
     }
 
     #[test]

@@ -3,15 +3,17 @@
 //! ```text
 //!     seed -> layout.rs -> site.rs: the nodes <--- writers.rs: tokens, and which of them were acknowledged
 //!          -> faults.rs ----^  '--> who leads, and who has which tokens --> losses.rs, outages.rs
+//!             or pairs.rs
 //! ```
 //!
 //! The checks know the faults, the replies to the writers, the keys in each node's memory, and where a node sends its clients.
-//! They use no offset, epoch or health that a node reports.
+//! They use no offset, epoch or health that a node reports. With sync commit, they also know the record of the last leader.
 
 mod faults;
 mod layout;
 mod losses;
 mod outages;
+mod pairs;
 mod site;
 mod writers;
 
@@ -21,6 +23,7 @@ use crate::Failure;
 use layout::Layout;
 use losses::Losses;
 use outages::Outages;
+pub use pairs::Pairs;
 use runtime::simulated::World;
 use site::{Event, Site};
 use writers::Writers;
@@ -86,9 +89,15 @@ impl Run {
         let end_us = self.site.now_us() + RECOVERY_US;
         self.pass_while(|run| !run.outages.is_calm(&run.site) && run.site.now_us() < end_us)?;
         match self.outages.is_calm(&self.site) {
-            true => Ok(()),
+            true => self.await_keys(),
             false => Err("the cluster does not recover".to_owned()),
         }
+    }
+
+    /// Waits until a look at the memory of each node finds its key.
+    fn await_keys(&mut self) -> Result<(), String> {
+        let end_us = self.site.now_us() + SECOND_US;
+        self.pass_while(|run| run.site.has_key_between_cores() && run.site.now_us() < end_us)
     }
 
     fn pass_while(&mut self, goes_on: impl Fn(&Run) -> bool) -> Result<(), String> {

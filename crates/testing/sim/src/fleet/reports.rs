@@ -122,17 +122,52 @@ pub fn run_standstill(seed: u64) -> Result<Summary, Failure> {
         }
         fleet.run_for(6 * NODE_TIMEOUT_MS * 1_000)?;
         fleet.expect_ok(PRIMARIES, &write)?;
-        writer.send(&write);
-        fleet.run_for(SECOND_US)?;
-        fleet.set_frozen(0, false);
-        match fleet.await_answer(&mut writer, 0, &write)? {
-            Answer::Error(_) => fleet.wait_until_healthy(),
-            answer => Err(format!("host 0 acknowledges a write beside its successor: {answer:?}")),
+        fleet.expect_refusal_after_standstill(&mut writer, &write)
+    })
+}
+
+/// Stops the control plane of a primary as soon as its only replica has its data, which may be before its next tick. Checks that
+/// it acknowledges no write once it is replaced.
+pub fn run_early_standstill(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::cluster(seed);
+    fleet.settings.others = &[("cluster-allow-replica-migration", "no")];
+    fleet.run_scenario(|fleet| {
+        fleet.start_all();
+        fleet.form()?;
+        let key = keys().next().expect("there are keys");
+        let write = ["SET", &key, "1"];
+        fleet.expect_ok(PRIMARIES, &["CLUSTER", "REPLICATE", &fleet.hosts[1].name.clone()])?;
+        fleet.run_for(3 * SECOND_US + fleet.random(SECOND_US))?;
+        fleet.expect_ok(0, &write)?;
+        let (mut writer, mut operator) = (fleet.connect_to(0)?, fleet.connect_to(PRIMARIES)?);
+        operator.send(&["CLUSTER", "REPLICATE", &fleet.hosts[0].name]);
+        let end_us = fleet.world.now_us() + 5 * SECOND_US;
+        while fleet.hosts[PRIMARIES].string(&key).is_empty() && fleet.world.now_us() < end_us {
+            fleet.step(end_us)?;
         }
+        fleet.world.set_paused(fleet.hosts[0].id, true);
+        fleet.run_for(6 * NODE_TIMEOUT_MS * 1_000)?;
+        fleet.expect_ok(PRIMARIES, &write)?;
+        fleet.expect_refusal_after_standstill(&mut writer, &write)
     })
 }
 
 impl Fleet {
+    /// Sends host 0, which stands still and has been replaced, a write. Lets the host go on, and fails unless it refuses that.
+    fn expect_refusal_after_standstill(
+        &mut self,
+        writer: &mut Connection,
+        write: &[&str],
+    ) -> Result<(), String> {
+        writer.send(write);
+        self.run_for(SECOND_US)?;
+        self.set_frozen(0, false);
+        match self.await_answer(writer, 0, write)? {
+            Answer::Error(_) => self.wait_until_healthy(),
+            answer => Err(format!("host 0 acknowledges a write beside its successor: {answer:?}")),
+        }
+    }
+
     fn connect_to(&self, host: usize) -> Result<Connection, String> {
         Connection::open(&self.world, None, self.hosts[host].address())
             .ok_or_else(|| format!("host {host} takes no connection"))

@@ -4,7 +4,7 @@ use crate::fleet::host::PORT;
 use crate::fleet::settings::config_of;
 use crate::fleet::SECOND_US;
 use config::Config;
-use runtime::simulated::{HostId, World};
+use runtime::simulated::{HostId, World, ALL_HOSTS};
 use slot::{slot_of, SLOT_COUNT};
 use std::ops::Range;
 
@@ -23,11 +23,37 @@ const PERSISTENCE: [Directives; 4] = [
 
 const NO_SYNC_DELAY: (&str, &str) = ("repl-diskless-sync-delay", "0");
 
+/// The node timeout of `ringslot init`, seconds.
+const TIMEOUT_OF_INIT_S: u64 = 5;
+
+/// Where the directives of a cluster come from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Recipe {
+    /// The defaults, but for a shorter node timeout.
+    Snapshots,
+    /// The same with `appendonly yes`.
+    Aof,
+    /// `ringslot init`
+    Init,
+    /// `ringslot init --no-sync-commit`
+    InitWithoutSync,
+}
+
+/// A kind of cluster that people run. If it has an even number of nodes in fewer than three shards, a witness is added.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Shape {
+    pub recipe: Recipe,
+    pub shards: usize,
+    pub replicas: usize,
+}
+
 #[derive(Debug)]
 pub(super) struct Layout {
     pub shards: usize,
     /// The shard in which each host begins. The first hosts are the primaries.
     pub homes: Vec<usize>,
+    /// The host that only votes. Its home means nothing.
+    pub witness: Option<usize>,
     pub node_timeout_us: u64,
     directives: Vec<(&'static str, &'static str)>,
 }
@@ -52,7 +78,7 @@ impl Layout {
         if world.random_below(3) == 0 {
             directives.push(NO_SYNC_DELAY);
         }
-        Layout { shards, homes, node_timeout_us: timeout_s * SECOND_US, directives }
+        Layout { shards, homes, witness: None, node_timeout_us: timeout_s * SECOND_US, directives }
     }
 
     /// Returns a cluster of so many nodes, with the default node timeout, and one or two replicas for each primary.
@@ -61,9 +87,35 @@ impl Layout {
         Layout {
             shards,
             homes: (0..nodes).map(|host| host % shards).collect(),
+            witness: None,
             node_timeout_us: DEFAULT_TIMEOUT_S * SECOND_US,
             directives: [PERSISTENCE[seed as usize % PERSISTENCE.len()], &[NO_SYNC_DELAY]].concat(),
         }
+    }
+
+    /// Returns a cluster of this shape.
+    pub fn of(Shape { recipe, shards, replicas }: Shape) -> Layout {
+        const COUNTS: [&str; 4] = ["0", "1", "2", "3"];
+        let mut homes: Vec<usize> = (0..shards * (1 + replicas)).map(|host| host % shards).collect();
+        let witness = (shards < 3 && homes.len().is_multiple_of(2)).then_some(homes.len());
+        homes.extend(witness.map(|_| 0));
+        let mut directives = Vec::from_iter((recipe != Recipe::Snapshots).then_some(("appendonly", "yes")));
+        if matches!(recipe, Recipe::Init | Recipe::InitWithoutSync) {
+            directives.extend([
+                ("cluster-join", ALL_HOSTS),
+                ("cluster-shards", COUNTS[shards]),
+                ("cluster-replicas", COUNTS[replicas]),
+                ("cluster-replica-validity-factor", "0"),
+            ]);
+        }
+        // Nodes that found a small cluster by themselves do the same.
+        directives.extend((shards < 3).then_some(("cluster-replicas-vote", "yes")));
+        directives.extend((recipe == Recipe::Init).then_some(("sync-commit", "yes")));
+        Layout { shards, homes, witness, node_timeout_us: TIMEOUT_OF_INIT_S * SECOND_US, directives }
+    }
+
+    pub fn has_sync_commit(&self) -> bool {
+        self.directives.contains(&("sync-commit", "yes"))
     }
 
     fn slots(&self, shard: usize) -> Range<usize> {
@@ -83,6 +135,7 @@ impl Layout {
             ("protected-mode", "no".to_owned()),
             ("cluster-enabled", "yes".to_owned()),
             ("cluster-node-timeout", (self.node_timeout_us / 1_000).to_string()),
+            ("cluster-witness", if self.witness == Some(host.0) { "yes" } else { "no" }.to_owned()),
             ("cores", cores.to_string()),
         ];
         config_of(
@@ -95,8 +148,10 @@ impl Layout {
         let line = |(host, &shard): (usize, &usize)| {
             let address = format!("{}:{PORT}@{}", HostId(host).ip(), PORT + 10_000);
             let flag = if host == myself { "myself," } else { "" };
-            let (slots, epoch) = (self.slots(shard), shard + 1);
+            let is_witness = self.witness == Some(host);
+            let (slots, epoch) = (self.slots(shard), if is_witness { 0 } else { shard + 1 });
             let role = match host == shard {
+                _ if is_witness => "master - 0 0 0 connected".to_owned(),
                 true => format!("master - 0 0 {epoch} connected {}-{}", slots.start, slots.end - 1),
                 false => format!("slave {} 0 0 {epoch} connected", names[shard]),
             };

@@ -7,7 +7,7 @@
 //! 3. While all disks of a shard are sick and nothing else happens, no node gets back the role that it has given away.
 //!
 //! Rule 1 needs all shards, because by default a cluster does not serve without one of them. It does not apply while single
-//! links are bad, or while a node shuts down.
+//! links are bad, while a node shuts down, or while fsyncs take seconds. With sync commit, only members have a current copy.
 
 use super::losses::FAST_LOSS_US;
 use super::seconds;
@@ -109,7 +109,8 @@ impl Outages {
         }
         let served = self.shards.iter().map(|shard| shard.served_us).zip(0..);
         let (served_us, shard): (u64, usize) = served.min().expect("there is a shard");
-        let is_well = |host: usize| !site.nodes[host].has(|_| true) && self.is_current(site, host);
+        let has_its_data = |host| site.layout.witness == Some(host) || self.is_current(site, host);
+        let is_well = |host: usize| !site.nodes[host].has(|_| true) && has_its_data(host);
         if now_us > served_us + BRIEF_US / 2 || !(0..site.nodes.len()).all(is_well) {
             self.unwell_us = now_us;
         }
@@ -142,26 +143,41 @@ impl Outages {
         let is_unclear = |trouble| {
             matches!(
                 trouble,
-                Trouble::CutFrom(_) | Trouble::SlowTo(..) | Trouble::Reconnecting(_) | Trouble::Stopping
+                Trouble::CutFrom(_)
+                    | Trouble::SlowTo(..)
+                    | Trouble::Reconnecting(_)
+                    | Trouble::Stopping
+                    | Trouble::SlowFsyncs(_)
             )
         };
         let is_sound = |host: usize| site.nodes[host].is_sound();
         let has_candidate =
             |shard| site.members(shard).any(|host| is_sound(host) && self.is_current(site, host));
         !site.nodes.iter().any(|node| node.has(is_unclear))
-            && site.most_voters(is_sound)
+            && site.most_of_all_voters(is_sound)
             && (0..self.shards.len()).all(has_candidate)
     }
 
     /// Returns whether a node has the writes of its shard. A replica must have got them from the leader, since its own start.
-    fn is_current(&self, site: &Site, host: usize) -> bool {
+    pub fn is_current(&self, site: &Site, host: usize) -> bool {
         let node = &site.nodes[host];
         let Some(needed) = &self.shards[node.shard].needed else { return false };
         let leader = site.leaders[node.shard];
         let follows = node.role == Role::Replica(Some(leader))
             && needed.host == leader
             && needed.sent_us > node.joined_us;
-        (host == leader && node.role == Role::Primary || follows) && needed.is_in(&site.copy_of(host))
+        let is_in_place = host == leader && node.role == Role::Primary || follows;
+        is_in_place && site.may_lead(host) && needed.is_in(&site.copy_of(host))
+    }
+
+    /// Returns whether all shards have acknowledged a write after this time.
+    pub fn have_served_since(&self, since_us: u64) -> bool {
+        self.shards.iter().all(|shard| shard.served_us > since_us)
+    }
+
+    /// Returns whether a host has led its shard at any time.
+    pub fn has_led(&self, site: &Site, host: usize) -> bool {
+        self.shards[site.nodes[host].shard].leaders.iter().any(|&(leader, _)| leader == host)
     }
 }
 

@@ -28,6 +28,8 @@ pub(super) enum Trouble {
     PowerLoss,
     /// The node has got SIGTERM. It is killed if it still runs at the end.
     Stopping,
+    /// Nobody starts the node if it is down.
+    Unattended,
     Paused,
     Isolated,
     CutFrom(usize),
@@ -37,6 +39,8 @@ pub(super) enum Trouble {
     StalledDisk,
     FullDisk,
     SlowDisk(u64),
+    /// Each fsync takes so much longer.
+    SlowFsyncs(u64),
 }
 
 /// The role of a node, as its clients see it.
@@ -73,11 +77,17 @@ pub(super) struct Node {
     /// Whether this process has led its shard.
     has_led: bool,
     routing_version: u64,
+    /// Whether the cluster is up for the node, and how many members of an in-sync set it knows.
+    outlook: (bool, usize),
 }
 
 impl Node {
     pub fn has(&self, is: impl Fn(Trouble) -> bool) -> bool {
         self.troubles.keys().any(|&trouble| is(trouble))
+    }
+
+    pub fn is_up(&self) -> bool {
+        self.host.is_up()
     }
 
     /// Returns whether the node has loaded its files, and is not paused.
@@ -113,6 +123,10 @@ pub(super) struct Site {
     pub nodes: Vec<Node>,
     /// The host that has last begun to lead each shard.
     pub leaders: Vec<usize>,
+    /// With sync commit, the record that a leader of each shard has shown last.
+    records: Vec<cluster::SyncStatus>,
+    /// When anything has happened to a node of the first shard that the story tells.
+    pub steps_us: Vec<u64>,
     /// The key of each shard to which the writers append.
     pub keys: Vec<String>,
     /// When a trouble has last begun or ended, or an operator has sent a command.
@@ -146,12 +160,15 @@ impl Site {
                 was_replica: number != shard,
                 has_led: false,
                 routing_version: 0,
+                outlook: (false, 0),
             }
         };
         Site {
             dice: World::new(world.random()),
             nodes: layout.homes.iter().enumerate().map(node).collect(),
             leaders: (0..layout.shards).collect(),
+            records: vec![Default::default(); layout.shards],
+            steps_us: Vec::new(),
             keys: (0..layout.shards).map(|shard| layout.key("tokens:", shard)).collect(),
             disturbed_us: world.now_us(),
             summary: Summary::default(),
@@ -177,15 +194,36 @@ impl Site {
     }
 
     pub fn members(&self, shard: usize) -> impl Iterator<Item = usize> + '_ {
-        (0..self.nodes.len()).filter(move |&host| self.nodes[host].shard == shard)
+        let is_member =
+            move |&host: &usize| self.nodes[host].shard == shard && self.layout.witness != Some(host);
+        (0..self.nodes.len()).filter(is_member)
     }
 
-    /// Returns whether something is true of a majority of the voters. With one shard all nodes vote, and otherwise the leaders.
+    /// Returns whether sync commit allows a node to lead its shard, or is off.
+    pub fn may_lead(&self, host: usize) -> bool {
+        let node = &self.nodes[host];
+        !self.layout.has_sync_commit()
+            || self.records[node.shard].members.iter().any(|member| member.node.to_string() == node.host.name)
+    }
+
+    /// Returns whether something is true of a majority of the voters. With one or two shards all nodes vote, and otherwise
+    /// the leaders.
     pub fn most_voters(&self, are: impl Fn(usize) -> bool) -> bool {
         match self.layout.shards {
-            1 => 2 * (0..self.nodes.len()).filter(|&host| are(host)).count() > self.nodes.len(),
+            1 | 2 => 2 * (0..self.nodes.len()).filter(|&host| are(host)).count() > self.nodes.len(),
             shards => 2 * self.leaders.iter().filter(|&&host| are(host)).count() > shards,
         }
+    }
+
+    /// Does the same as [`Site::most_voters`], and also counts the voters that each record of sync commit names. They may be former primaries.
+    pub fn most_of_all_voters(&self, are: impl Fn(usize) -> bool) -> bool {
+        let is = |id: &&cluster::NodeId| {
+            (0..self.nodes.len()).any(|host| are(host) && self.nodes[host].host.name == id.to_string())
+        };
+        let has_most = |voters: &[cluster::NodeId]| {
+            voters.is_empty() || 2 * voters.iter().filter(is).count() > voters.len()
+        };
+        self.most_voters(&are) && self.records.iter().all(|record| has_most(&record.voters))
     }
 
     /// Returns whether a node runs, and the network works between it and a majority of the voters.
@@ -205,6 +243,11 @@ impl Site {
         self.nodes[host].host.string(&self.keys[self.nodes[host].shard])
     }
 
+    /// Returns whether [`Site::copy_of`] would miss a key, because that is on its way from one core to another.
+    pub fn has_key_between_cores(&self) -> bool {
+        self.nodes.iter().any(|node| node.host.is_between_cores(&self.keys[node.shard]))
+    }
+
     /// Connects the writer of a host. Its replies are told by [`Event::Reply`].
     pub fn connect_writer(&self, host: usize) -> Option<Connection> {
         Connection::open(&self.world, Some(HostId(WRITERS + host)), self.nodes[host].host.address())
@@ -222,6 +265,9 @@ impl Site {
     }
 
     fn log(&mut self, host: usize, what: String) {
+        if self.nodes[host].shard == 0 {
+            self.steps_us.push(self.now_us());
+        }
         self.story.push(format!("{:>10} host {host} {what}", seconds(self.now_us())));
     }
 
@@ -239,7 +285,8 @@ impl Site {
         }
     }
 
-    fn begin(&mut self, host: usize, trouble: Trouble, us: u64) {
+    /// Gives a host a trouble for so many microseconds from now, even if it is down.
+    pub fn begin(&mut self, host: usize, trouble: Trouble, us: u64) {
         self.disturb(host, format!("begins {trouble:?}"));
         let (world, node, id) = (&self.world, &mut self.nodes[host], HostId(host));
         node.troubles.insert(trouble, world.now_us().saturating_add(us));
@@ -250,10 +297,11 @@ impl Site {
             Trouble::Paused => node.host.process.iter_mut().for_each(|it| it.pause(world)),
             Trouble::Isolated | Trouble::CutFrom(_) => self.set_cuts(host),
             Trouble::SlowTo(other, most_us) => world.set_latency(id, HostId(other), Some(most_us)),
-            Trouble::Reconnecting(_) => {}
+            Trouble::Reconnecting(_) | Trouble::Unattended => {}
             Trouble::StalledDisk => world.stall_disk(id, us),
             Trouble::FullDisk => world.set_disk_full(id, true),
             Trouble::SlowDisk(most_us) => world.set_disk_latency(id, Some(most_us)),
+            Trouble::SlowFsyncs(each_us) => world.set_fsync_time(id, each_us),
         }
     }
 
@@ -262,7 +310,8 @@ impl Site {
         let (world, node, id) = (&self.world, &mut self.nodes[host], HostId(host));
         node.troubles.remove(&trouble);
         match trouble {
-            Trouble::Killed | Trouble::PowerLoss | Trouble::Reconnecting(_) | Trouble::StalledDisk => {}
+            Trouble::Killed | Trouble::PowerLoss | Trouble::Unattended => {}
+            Trouble::Reconnecting(_) | Trouble::StalledDisk => {}
             Trouble::Stopping => self.crash(host, Crash::Killed),
             Trouble::Paused => node.host.process.iter_mut().for_each(|it| it.resume(world)),
             Trouble::Isolated => self.reconnect(host, None),
@@ -273,6 +322,7 @@ impl Site {
             }
             Trouble::FullDisk => world.set_disk_full(id, false),
             Trouble::SlowDisk(_) => world.set_disk_latency(id, None),
+            Trouble::SlowFsyncs(_) => world.set_fsync_time(id, 0),
         }
     }
 
@@ -323,7 +373,8 @@ impl Site {
     pub fn start_all(&mut self) -> Result<(), String> {
         for host in 0..self.nodes.len() {
             let node = &mut self.nodes[host];
-            let stays_down = node.has(|it| matches!(it, Trouble::Killed | Trouble::PowerLoss));
+            let stays_down =
+                node.has(|it| matches!(it, Trouble::Killed | Trouble::PowerLoss | Trouble::Unattended));
             if node.host.is_up() || stays_down || node.has_sick_disk() {
                 continue;
             }
@@ -415,6 +466,14 @@ impl Site {
             let (bytes, verb) =
                 (node.host.length_of(&self.keys[shard]), if leads { "leads as" } else { "is" });
             self.log(host, format!("{verb} {role:?} in shard {shard}, with {bytes} bytes"));
+        }
+        if map.sync.leads {
+            self.records[shard] = map.sync.clone();
+        }
+        let outlook @ (is_up, members) = (map.state == cluster::ClusterState::Ok, map.sync.members.len());
+        if std::mem::replace(&mut self.nodes[host].outlook, outlook) != outlook && shard == 0 {
+            let state = if is_up { "up" } else { "down" };
+            self.log(host, format!("sees the cluster {state}, and {members} members"));
         }
         let node = &mut self.nodes[host];
         if shard != node.shard {

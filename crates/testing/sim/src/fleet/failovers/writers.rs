@@ -37,6 +37,8 @@ pub(super) struct Writers {
     by_host: Vec<Option<Writer>>,
     /// The acknowledged writes of each shard, in the order of their replies.
     acknowledged: Vec<Vec<Write>>,
+    /// The time before which no write is sent.
+    pub resting_until_us: u64,
     ticks: usize,
     tokens: u64,
 }
@@ -44,7 +46,13 @@ pub(super) struct Writers {
 impl Writers {
     pub fn new(site: &Site) -> Writers {
         let by_host = site.nodes.iter().map(|_| None).collect();
-        Writers { by_host, acknowledged: vec![Vec::new(); site.layout.shards], ticks: 0, tokens: 0 }
+        Writers {
+            by_host,
+            acknowledged: vec![Vec::new(); site.layout.shards],
+            resting_until_us: 0,
+            ticks: 0,
+            tokens: 0,
+        }
     }
 
     pub fn acknowledged(&self, shard: usize) -> &[Write] {
@@ -60,7 +68,7 @@ impl Writers {
         self.ticks += 1;
         for (host, (node, writer)) in site.nodes.iter().zip(&mut self.by_host).enumerate() {
             let is_due = node.shard == 0 || (self.ticks + node.shard).is_multiple_of(OTHERS_EVERY);
-            if node.role != Role::Primary || !is_due {
+            if node.role != Role::Primary || !is_due || site.now_us() < self.resting_until_us {
                 continue;
             }
             if writer.as_ref().is_none_or(|it| it.connection.is_over() || it.opened_us < node.joined_us) {
