@@ -145,10 +145,12 @@ impl Cluster {
 
     /// Starts the nodes that were killed.
     pub fn start_all(&mut self) {
-        for node in 0..self.processes.len() {
-            if self.processes[node].is_some() {
-                continue;
-            }
+        (0..self.processes.len()).for_each(|node| self.start_again(node));
+    }
+
+    /// Starts a node, unless it runs.
+    pub fn start_again(&mut self, node: usize) {
+        if self.processes[node].is_none() {
             let dir = self.dir_of(node);
             fs::create_dir_all(&dir).expect("a directory of our own");
             let log =

@@ -19,6 +19,9 @@ const MANUAL_FAILOVER: Duration = Duration::from_secs(6);
 const LAST_WRITES_MS: u64 = 100;
 /// A node that is cut off takes writes for a node timeout after its next pings. Their moment varies by this much in both servers.
 const NEXT_PINGS_MS: u64 = 5000;
+/// The longest time for which a successor is away. Its shard waits for it, because it alone has the last writes. Valkey has refused
+/// those, and goes on with the restarted primary.
+const SECOND_FAULT_MS: u64 = 30_000;
 const CRASHES_OF_LOOP: u64 = 6;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,6 +47,8 @@ pub struct Kind {
     pub(super) victims: usize,
     /// How much more than Valkey Ringslot may lose.
     pub(super) further_loss_ms: u64,
+    /// How much longer than Valkey Ringslot may be down.
+    pub(super) further_down_ms: u64,
     /// By this much, both times of two runs of the same server can differ.
     pub(super) chance_ms: u64,
     /// Ringslot has to serve again within this time, whatever Valkey does.
@@ -85,6 +90,17 @@ pub const KINDS: &[Kind] = {
         kind("restarted_replica", restarted_replica, Aof),
         Kind { replicas: FOREIGN, ..kind("moved_replica", moved_replica, Aof) },
         Kind { replicas: FOREIGN, ..kind("all_crash_after_move", all_crash_after_move, Aof) },
+        Kind { further_down_ms: SECOND_FAULT_MS, ..kind("successor_reboots", successor_reboots, Aof) },
+        Kind {
+            further_down_ms: SECOND_FAULT_MS,
+            further_loss_ms: 2 * LAST_WRITES_MS,
+            ..kind("successor_crashes", successor_crashes, Aof)
+        },
+        Kind { further_down_ms: SECOND_FAULT_MS, ..kind("successor_freezes", successor_freezes, Aof) },
+        Kind {
+            further_loss_ms: 2 * LAST_WRITES_MS,
+            ..kind("successor_crashes_later", successor_crashes_later, Aof)
+        },
     ]
 };
 
@@ -98,6 +114,7 @@ const fn kind(name: &'static str, play: fn(&mut Scene), storage: Storage) -> Kin
         replicas: &[PRIMARY],
         victims: 1,
         further_loss_ms: LAST_WRITES_MS,
+        further_down_ms: 0,
         chance_ms: 0,
         down_limit_ms: None,
     }
@@ -252,6 +269,41 @@ fn all_crash_after_move(scene: &mut Scene) {
     scene.nodes().for_each(|node| scene.signal(node, freeze));
     scene.nodes().for_each(|node| scene.kill(node));
     scene.pause(100..3000);
+}
+
+/// The primary restarts. Just before it is back, the host of its replica reboots in order.
+fn successor_reboots(scene: &mut Scene) {
+    restart_without_replica(scene, |scene| {
+        scene.signal(REPLICA, terminate);
+        assert!(scene.cluster.await_end(REPLICA, RECOVERY), "the node ends after SIGTERM");
+    });
+}
+
+fn successor_crashes(scene: &mut Scene) {
+    restart_without_replica(scene, |scene| scene.kill(REPLICA));
+}
+
+fn successor_freezes(scene: &mut Scene) {
+    restart_without_replica(scene, |scene| scene.signal(REPLICA, freeze));
+    scene.signal(REPLICA, thaw);
+}
+
+/// The primary restarts, and its replica crashes before a delayed full sync would begin.
+fn successor_crashes_later(scene: &mut Scene) {
+    restart(scene);
+    scene.start_all();
+    scene.pause(2500..4000);
+    scene.kill(REPLICA);
+    await_successor(&[PRIMARY]);
+}
+
+/// Kills the primary, takes its replica away seconds later, and leaves the restarted primary alone for more than a node timeout.
+fn restart_without_replica(scene: &mut Scene, fault: impl FnOnce(&mut Scene)) {
+    scene.kill(PRIMARY);
+    scene.pause(1000..4000);
+    fault(scene);
+    scene.start_again(PRIMARY);
+    scene.pause(20_000..25_000);
 }
 
 /// Kills the primary, ends the fault of its replica, and waits for the moment of the restart.

@@ -58,8 +58,9 @@ pub fn report(pairs: &[Pair]) -> (String, bool) {
 
 fn marks(pairs: &[&Pair], &Pair { kind, ours, theirs }: &Pair) -> String {
     let both = || pairs.iter().filter_map(|pair| pair.ours.zip(pair.theirs));
-    let is_longer =
-        |(ours, theirs): (Outcome, Outcome)| ours.down_ms > theirs.down_ms * 5 / 4 + 1000 + kind.chance_ms;
+    let is_longer = |(ours, theirs): (Outcome, Outcome)| {
+        ours.down_ms > theirs.down_ms * 5 / 4 + 1000 + kind.chance_ms + kind.further_down_ms
+    };
     let marks = [
         ("  << FAILED", both().count() < pairs.len()),
         (

@@ -167,6 +167,11 @@ impl Scene {
         self.cluster.start_all();
     }
 
+    pub fn start_again(&mut self, node: usize) {
+        note(&format!("node {node} starts again"));
+        self.cluster.start_again(node);
+    }
+
     /// Lets no packet pass between a node and some others.
     pub fn cut(&mut self, node: usize, others: &[usize]) {
         note(&format!("node {node}: cut off from {others:?}"));
