@@ -303,6 +303,10 @@ impl Cluster {
         self.tick_manual_failover(now_ms);
         self.tick_late_failover(now_ms);
         let is_stopping = self.is_stopping;
+        if is_stopping {
+            // A successor has to know this before it is asked to drop us from its in-sync set.
+            self.tell_flags(now_ms);
+        }
         self.step(|parts, cx| parts.behind.tick(cx, now_ms, is_stopping));
         self.stand_for_election(now_ms);
         self.consider_migration(now_ms);

@@ -58,8 +58,6 @@ pub(crate) enum Action {
     Lead(Promotion),
     /// Forget this replica's election.
     EndElection,
-    /// Draws a config epoch above that of any election so far.
-    OutbidElection,
     EndManualFailover,
     /// Serve these slots of a new cluster.
     Found(SlotRange),

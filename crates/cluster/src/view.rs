@@ -122,10 +122,14 @@ impl<'a> View<'a> {
 
     /// Returns whether a replica of this node may be about to win an election, or has won and is still saving its role.
     pub fn may_have_successor(&self) -> bool {
-        let has_won = |(key, node): (NodeKey, &Node)| {
-            self.answers(key) && node.copy.history.is_some_and(|it| it.epoch > self.me().config_epoch)
-        };
-        self.has_candidate(self.myself) || self.replicas().any(has_won)
+        self.has_candidate(self.myself)
+            || self.replicas().any(|(key, _)| self.answers(key) && self.has_won(key))
+    }
+
+    /// Returns whether a node of this shard has told that it leads in a later epoch than this node has.
+    pub fn has_won(&self, key: NodeKey) -> bool {
+        let epoch_of = |node: &Node| node.copy.history.map_or(0, |history| history.epoch);
+        epoch_of(&self.nodes[key]) > epoch_of(self.me()).max(self.me().config_epoch)
     }
 
     /// Returns how many ticks an election may take on slow disks.

@@ -219,6 +219,26 @@ fn a_set_gives_way_to_the_next_rewrite() {
     });
 }
 
+#[test]
+#[ignore = "needs namespaces: make test-all"]
+fn a_set_gives_way_to_a_snapshot_that_has_outgrown_the_last_one() {
+    with_own_mounts(|| {
+        let (disk, primary) = (Disk::mount(8), node(&[("rdbcompression", "no")]));
+        let former = disk.setup().with("save", "3600 1").with("rdbcompression", "no").start();
+        call(&former, &format!("SET key {}", "x".repeat(2_000_000))).ok();
+        sync(&former, &primary);
+        call(&former, "REPLICAOF NO ONE").ok();
+        call(&former, "SAVE").ok();
+        disk.fill_but_for(500_000);
+        call(&former, &format!("SET key {}", "y".repeat(1_000_000))).ok();
+        assert_eq!(counts(&former), [1, 0]);
+        call(&former, "BGSAVE");
+        wait::until(DEADLINE, || (counts(&former) == [0, 0]).then_some(())).expect("it is deleted");
+        let is_saved = || info(&mut former.client(), "persistence", "rdb_changes_since_last_save") == "0";
+        wait::until(DEADLINE, || is_saved().then_some(())).expect("the next attempt succeeds");
+    });
+}
+
 mod peers {
     use super::*;
 

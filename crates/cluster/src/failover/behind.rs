@@ -59,7 +59,11 @@ impl Behind {
         if !cx.is_replica() && cx.state == ClusterState::Ok && !cx.facts.may_be_replaced {
             self.current_ms = now_ms;
         }
-        self.needed = cx.facts.follows.then(|| self.needed.unwrap_or(primary.offset).min(primary.offset));
+        // A link that was short may be gone at the next tick. The history still shows that it was there.
+        let has_history =
+            cx.me().copy.history.zip(primary.copy.history).is_some_and(|(own, told)| own.is(&told));
+        let told = cx.facts.follows.then_some(primary.offset).or(has_history.then_some(primary.copy.offset));
+        self.needed = told.map(|told| self.needed.unwrap_or(told).min(told));
         let has_caught_up = self.needed.is_some_and(|needed| cx.facts.offset >= needed);
         if self.is_known() && !is_stopping && (has_caught_up || !cx.is_replica()) {
             (self.has_stopped_first, self.is_replaced) = (false, false);

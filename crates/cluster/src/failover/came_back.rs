@@ -19,9 +19,8 @@
 //!    come with its old copy. So other nodes get time to tell that they are our replicas.
 //! 6. With sync commit, rule 1 holds for the members of the in-sync set: a copy cannot always tell that its files are old or cut.
 //!    A primary that is no member leaves the shard to the record.
-//! 7. No key expires during the wait. So if this node has been replaced, its history is still a part of its successor's.
-//! 8. A replica may have won an election, and have fallen silent before its claim has left. That claim would later erase what this
-//!    node serves. So with a silent replica, this node serves under an epoch above that of any election, if all other voters answer.
+//! 7. The wait lasts while a replica is winning an election, and no key expires during it. So if this node has been replaced, its
+//!    history is still a part of its successor's.
 //!
 //! `election.rs` has what a replica does when a primary without data lets it synchronise, and `behind.rs` what a former primary does
 //! when its successor fails.
@@ -33,7 +32,7 @@ use super::succession::{may_be_asked, ASK_EVERY};
 use crate::machine::{Cluster, TICK_MS};
 use crate::membership::health::WRITABLE_DELAY_MS;
 use crate::membership::nodes::{Node, NodeKey};
-use crate::step::{Action, Step, View};
+use crate::step::{Step, View};
 use crate::sync::SyncCommit;
 use crate::{LogLevel, Output};
 use canary::{is_planted, Bug};
@@ -55,8 +54,6 @@ pub(crate) struct CameBack {
     /// The ticks in which this node had links to a majority of the voters.
     waited: u64,
     rotation: Rotation,
-    /// Whether this node has drawn the epoch of rule 8.
-    has_outbid: bool,
 }
 
 impl CameBack {
@@ -73,7 +70,7 @@ impl CameBack {
             return false;
         }
         if cx.ticks >= INTRODUCTIONS && rivals.is_empty() {
-            if self.outbids_silent_winner(cx, sync) {
+            if !sync.is_on() && cx.may_have_successor() && self.waited <= cx.slow_election_ticks() {
                 return true;
             }
             warn_of_newer_copies(cx);
@@ -103,27 +100,6 @@ impl CameBack {
             self.ask(cx, replica);
         }
         true
-    }
-
-    /// Rule 8: draws a higher epoch if that is needed. Returns whether this node has to wait for it, or for an election under way.
-    fn outbids_silent_winner(&mut self, cx: &mut Step<'_>, sync: &SyncCommit) -> bool {
-        if sync.is_on() || cx.me().copy.is_sick || is_planted(Bug::SilentWinnerStays) {
-            return false;
-        }
-        let is_silent = |key: NodeKey| !cx.answers(key) && cx.nodes[key].replica_of() == Some(cx.myself);
-        let may_have_won = !self.has_outbid
-            && cx.current_epoch > cx.me().config_epoch
-            && cx.others().any(|(key, _)| is_silent(key));
-        // A voter that knew of the claim would have told it with its answer.
-        let have_answered =
-            cx.others().all(|(key, node)| !node.is_voter() || is_silent(key) || cx.answers(key));
-        if may_have_won && have_answered && !cx.has_candidate(cx.myself) {
-            self.has_outbid = true;
-            cx.act(Action::OutbidElection);
-            return true;
-        }
-        let is_saving = self.has_outbid && cx.saves.is_due();
-        (is_saving || cx.may_have_successor()) && self.waited <= cx.slow_election_ticks()
     }
 
     /// Returns the replica to ask. The `best` one may not reach the voters, so equal copies take turns with it. In the end worse
@@ -222,12 +198,7 @@ impl Cluster {
     pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
         let is_unchecked = self.sync.is_on() && is_planted(Bug::LeadsWithLess);
         if self.me().owns_slots() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
-            self.comeback = Some(CameBack {
-                loaded: offset,
-                waited: 0,
-                rotation: Rotation::default(),
-                has_outbid: false,
-            });
+            self.comeback = Some(CameBack { loaded: offset, waited: 0, rotation: Rotation::default() });
             self.stage(Output::RefuseReplicas(true));
             self.todo.routing = true;
             self.locate_copy();
@@ -255,17 +226,6 @@ impl Cluster {
             .step(|parts, cx| parts.comeback.is_some_and(|wait| wait.tick(cx, parts.sync, parts.histories)))
         {
             self.end_comeback();
-        }
-    }
-
-    /// Takes an epoch above that of any election so far (rule 8).
-    pub(crate) fn outbid_election(&mut self) {
-        if let Some(epoch) = self.draw_epoch() {
-            self.todo.announce = true;
-            let text = format!(
-                "A replica that does not answer may have won an election. configEpoch set to {epoch}"
-            );
-            self.log(LogLevel::Notice, text);
         }
     }
 

@@ -210,7 +210,11 @@ impl Cluster {
 
     pub(crate) fn receive_copy(&mut self, now_ms: u64, sender: NodeKey, link: LinkId, message: &CopyMessage) {
         self.links.get_mut(link).into_iter().for_each(|link| link.has_told_copy = true);
+        let had_won = self.view().has_won(sender);
         self.nodes.get_mut(sender).into_iter().for_each(|node| node.copy = message.copy);
+        if !had_won && self.view().has_won(sender) {
+            self.hold_writes_for_candidate(sender);
+        }
         if self.me().replica_of() == Some(sender) {
             self.locate_copy();
             self.evidence.receive(now_ms, link, message);

@@ -261,7 +261,7 @@ impl Cluster {
     }
 
     /// Tells our flags to our primary and its other replicas, if this node is a replica.
-    fn tell_flags(&mut self, now_ms: u64) {
+    pub(crate) fn tell_flags(&mut self, now_ms: u64) {
         if let Some(primary) = self.me().replica_of() {
             self.broadcast_pong(now_ms, |key, node| key == primary || node.replica_of() == Some(primary));
         }

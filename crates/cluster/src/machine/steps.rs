@@ -132,7 +132,6 @@ impl Cluster {
                 self.send_module(links, message, false);
             }
             Action::Forget(key) => self.delete_node(key),
-            Action::OutbidElection => self.outbid_election(),
             Action::Replicate(primary) => self.become_replica_of(primary),
             Action::FollowSuccessor(successor) => self.follow_successor(successor),
             Action::Lead(promotion) => self.lead(promotion),

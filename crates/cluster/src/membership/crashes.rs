@@ -8,8 +8,8 @@
 //! 1. Only a primary with a replica that may take over is suspected so. Silence keeps the timeout.
 //! 2. A proxy can do the same to a primary that lives, so that one holds its writes. With sync commit it need not.
 //! 3. Each heartbeat tells whether its sender keeps these rules. They count only between such nodes.
-//! 4. A primary that is back before it was replaced stays failed for a moment only, also after a silence. It takes writes again, which a
-//!    late election would erase.
+//! 4. A primary that is back before it was replaced stays failed for a moment only, also after a silence if it keeps answering. It takes
+//!    writes again, which a late election would erase.
 //! 5. One of the two links must have ended in order. A firewall can reset both without the primary learning of it. The kernel
 //!    resets only a link with unread bytes, and the one that carries our pongs hardly ever has any. A node that lives
 //!    resets the links that it gives up.

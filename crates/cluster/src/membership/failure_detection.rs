@@ -25,6 +25,10 @@ use crate::{LogLevel, MessageFlags};
 
 /// A node sends on two links, so its report can overtake an older heartbeat that denies it, by about so long.
 const OVERTAKING_MS: u64 = 200;
+/// A primary is back from a silence when it has answered each ping within `PROMPT_MS`, for `STEADY_MS`. One that runs only now and then
+/// has to be replaced.
+pub(super) const PROMPT_MS: u64 = 500;
+const STEADY_MS: u64 = 1_000;
 
 impl Cluster {
     fn report_validity_ms(&self) -> u64 {
@@ -127,12 +131,18 @@ impl Cluster {
         self.fail_if_agreed(now_ms, key);
     }
 
+    /// Returns whether this is a failed node for which rule 4 of `crashes.rs` holds.
+    pub(super) fn awaits_steady_answers(&self, key: NodeKey) -> bool {
+        self.settings.notices_crashes
+            && self.nodes.get(key).is_some_and(|node| node.notices_crashes && node.has_failed())
+    }
+
     /// Ends a suspicion or a failure, because the node has answered a ping of ours (sections 5.1 and 5.4).
     pub(crate) fn clear_failure(&mut self, now_ms: u64, key: NodeKey) {
-        let keeps_rules =
-            self.settings.notices_crashes && self.nodes.get(key).is_some_and(|node| node.notices_crashes);
+        let is_back =
+            self.awaits_steady_answers(key) && now_ms.abs_diff(self.nodes[key].steady_since_ms) >= STEADY_MS;
         let longest =
-            if keeps_rules || self.crashes.has_crashed(key) { crashes::UNDO_DELAY_MS } else { u64::MAX };
+            if is_back || self.crashes.has_crashed(key) { crashes::UNDO_DELAY_MS } else { u64::MAX };
         let undo_delay = self.settings.node_timeout_ms.saturating_mul(2).min(longest);
         let Some(node) = self.nodes.get_mut(key) else { return };
         match node.health {

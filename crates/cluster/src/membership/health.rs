@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Only primaries have the two delays. After a start, and after a time with a minority, the others may have elected a
-//! successor of this node. They get time to tell us before we take writes again.
+//! successor of this node. They get time to tell us before we take writes again. If they could have, a majority has to answer first,
+//! and `standstill.rs` looks for an election that is not over.
 
 use crate::machine::Cluster;
 use crate::{ClusterState, LogLevel};
@@ -26,6 +27,8 @@ pub(crate) struct Evaluation {
     minority_ms: u64,
     /// Whether this node has started with slots, or has seen the cluster up.
     has_taken_part: bool,
+    /// Whether this node has started with slots or was with a minority, and has not seen the cluster up since.
+    was_away: bool,
 }
 
 impl Evaluation {
@@ -57,6 +60,7 @@ impl Cluster {
     pub(crate) fn evaluate_state(&mut self, now_ms: u64) {
         let starts_with_slots = self.evaluation.first_ms.is_none() && !self.me().slots.is_empty();
         self.evaluation.has_taken_part |= starts_with_slots || !self.evaluation.is_fail();
+        self.evaluation.was_away |= starts_with_slots;
         let first_ms = *self.evaluation.first_ms.get_or_insert(now_ms);
         let is_primary = self.me().is_primary();
         if is_primary && self.evaluation.is_fail() && now_ms.saturating_sub(first_ms) < WRITABLE_DELAY_MS {
@@ -69,7 +73,7 @@ impl Cluster {
         let ignores_list = is_planted(Bug::MinorityServes) && self.me().is_listed;
         let is_minority = self.is_silent || !self.view().is_with_majority() && !ignores_list;
         if is_minority {
-            self.evaluation.minority_ms = now_ms;
+            (self.evaluation.minority_ms, self.evaluation.was_away) = (now_ms, true);
         }
         let is_covered = !self.settings.require_full_coverage || self.view().served_slots() == SLOT_COUNT;
         let serves = is_covered && !is_minority && !self.sync.holds_clients();
@@ -84,6 +88,14 @@ impl Cluster {
         {
             return;
         }
+        if state == ClusterState::Ok && self.evaluation.was_away && self.lease_ms().is_some() {
+            let view = self.view();
+            if !view.has_quorum(|key, _| key == self.myself || view.answers(key)) {
+                return;
+            }
+            self.hold_writes_after_return();
+        }
+        self.evaluation.was_away &= state != ClusterState::Ok;
         self.evaluation.state = state;
         self.todo.routing = true;
         match state {

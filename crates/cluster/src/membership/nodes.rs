@@ -50,6 +50,8 @@ pub(crate) struct Node {
     pub health: Health,
     /// Whether a FAIL is from nodes.conf, or from before the node's promotion. No election is under way because of it.
     pub is_failure_outdated: bool,
+    /// Since when the node has answered each ping promptly, unix milliseconds.
+    pub steady_since_ms: u64,
     /// Whether the node has not answered yet. Its name is then one that we made up.
     pub in_handshake: bool,
     pub no_address: bool,
@@ -112,6 +114,7 @@ impl Node {
             role: Role::Unknown,
             health: Health::Online,
             is_failure_outdated: false,
+            steady_since_ms: 0,
             in_handshake: false,
             no_address: false,
             needs_meet: false,

@@ -98,7 +98,9 @@ impl Cluster {
                 node.ping_sent_ms = now_ms;
             }
             let pong_age = now_ms.saturating_sub(node.pong_received_ms);
-            if node.ping_sent_ms == 0 && (pong_age > interval || self.crashes.has_crashed(key)) {
+            if node.ping_sent_ms == 0
+                && (pong_age > interval || self.crashes.has_crashed(key) || self.awaits_steady_answers(key))
+            {
                 if self.view().is_linked(key) {
                     self.ping(now_ms, key);
                     continue;

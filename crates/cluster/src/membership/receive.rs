@@ -16,6 +16,7 @@
 //! 4. The messages about a failover come on several links, in any order. No order leaves the shard's slots without an owner,
 //!    because this node would answer CLUSTERDOWN meanwhile.
 
+use super::failure_detection;
 use crate::machine::Cluster;
 use crate::membership::handshake::Proceed;
 use crate::membership::nodes::{NodeKey, Role};
@@ -241,6 +242,10 @@ impl Cluster {
         // 5. The node has answered our ping.
         if let (Some(key), HeartbeatKind::Pong) = (ours, kind) {
             if let Some(node) = self.nodes.get_mut(key) {
+                if node.ping_sent_ms != 0 && now_ms.abs_diff(node.ping_sent_ms) > failure_detection::PROMPT_MS
+                {
+                    node.steady_since_ms = now_ms;
+                }
                 node.pong_received_ms = now_ms;
                 node.ping_sent_ms = 0;
                 node.needs_meet = false;

@@ -15,13 +15,10 @@
 //!    a successor (`health.rs`).
 //! 2. A silent node does not stand for election, because no vote could reach it.
 //!
-//! The opposite case, a bus that stands still while the cores serve, enters the machine here, too. `standstill.rs` decides it.
+//! `standstill.rs` has the opposite case, a bus that stands still while the cores serve.
 
 use crate::machine::Cluster;
-use crate::membership::nodes::NodeKey;
-use crate::membership::standstill::{self, Standstill};
 use crate::{LinkId, LogLevel};
-use canary::{is_planted, Bug};
 
 /// For how many node timeouts all data cores may be stuck.
 const STUCK_TIMEOUTS: u64 = 4;
@@ -46,43 +43,5 @@ impl Cluster {
         };
         self.log(LogLevel::Warning, text);
         self.finish_turn(now_ms);
-    }
-
-    /// Returns for how long after a tick the cores may take writes, or `None` if no election can replace this node.
-    pub fn lease_ms(&self) -> Option<u64> {
-        standstill::lease_ms(&self.view()).filter(|_| !is_planted(Bug::WritesWithStalledBus))
-    }
-
-    /// Notes that the last tick is longer ago than [`Cluster::lease_ms`] allowed.
-    pub fn handle_standstill(&mut self, now_ms: u64) {
-        let text = "The cluster bus has stood still for the node timeout: writes wait until this node knows whether it was replaced.";
-        self.log(LogLevel::Warning, text.to_owned());
-        self.standstill = Some(Standstill::new(&self.view()));
-        self.todo.routing = true;
-        self.finish_turn(now_ms);
-    }
-
-    /// Begins the same wait if a replica of this node takes it for failed, and asks for votes.
-    pub(crate) fn hold_writes_for_candidate(&mut self, candidate: NodeKey) {
-        let is_ours = self.nodes[candidate].replica_of() == Some(self.myself);
-        if is_ours && self.standstill.is_none() && self.lease_ms().is_some() {
-            let text = "A replica asks for votes to replace this node: writes wait for the outcome.";
-            self.log(LogLevel::Warning, text.to_owned());
-            self.standstill = Some(Standstill::new(&self.view()));
-            self.todo.routing = true;
-        }
-    }
-
-    pub(crate) fn tick_standstill(&mut self, now_ms: u64) {
-        let Some(mut standstill) = self.standstill.take() else { return };
-        if standstill.tick(&self.view()) {
-            let myself = Some(self.myself);
-            self.ask_missing(now_ms, &mut standstill.answers, |node| {
-                node.is_voter() || node.replica_of() == myself
-            });
-            self.standstill = Some(standstill);
-        } else {
-            self.todo.routing = true;
-        }
     }
 }

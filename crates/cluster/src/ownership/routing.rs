@@ -354,7 +354,7 @@ impl Cluster {
             sync: self.sync.status().clone(),
             plain: view.plain_route(),
             holds_writes: self.crashes.holds_writes()
-                || self.standstill.is_some()
+                || self.standstill.is_some() && self.leads()
                 || self.has_unsaved_promotion(),
             came_back: self.came_back(),
         }

@@ -463,8 +463,36 @@ fn a_primary_outbids_a_silent_winner_also_after_its_second_start() {
     world.start(0);
     world.run_for(1000);
     restart(&mut world, &[0]);
-    world.run_until(6 * NODE_TIMEOUT, "it serves", |world| world.is_ok(0));
-    assert!(world.leads(0) && world.node(0).my_config_epoch() > won);
+    world.run_until(6 * NODE_TIMEOUT, "it takes writes", |world| takes_writes(world, 0));
+    assert!(world.node(0).my_config_epoch() > won);
+}
+
+fn takes_writes(world: &World, index: usize) -> bool {
+    world.leads(index) && world.is_ok(index) && !world.node(index).routing_map().holds_writes
+}
+
+#[test]
+fn a_primary_that_was_cut_off_waits_for_a_slow_winner_and_outbids_a_silent_one() {
+    let mut world = world(1);
+    world.members[3].disk.hangs_at = Some("myself,master");
+    world.cut_one_way(&[0], &[1, 2, 3, 4, 5]);
+    world.cut_one_way(&[1, 2, 3, 4, 5], &[0]);
+    world.run_until(3 * NODE_TIMEOUT, "it is elected", |world| world.leads(3) && !world.is_ok(0));
+    world.heal();
+    world.run_while(5 * NODE_TIMEOUT, "writes wait", |world| !takes_writes(world, 0));
+    world.freeze(3);
+    world.run_until(3 * NODE_TIMEOUT, "it takes writes", |world| takes_writes(world, 0));
+    assert!(world.node(0).my_config_epoch() > world.node(3).my_config_epoch());
+}
+
+#[test]
+fn a_restarted_primary_serves_only_when_a_majority_has_answered() {
+    let mut world = world(1);
+    (0..6).for_each(|index| world.kill(index));
+    world.start(0);
+    world.run_while(3 * NODE_TIMEOUT, "it waits", |world| !world.is_ok(0));
+    (1..3).for_each(|index| world.start(index));
+    world.run_until(6 * NODE_TIMEOUT, "it takes writes", |world| takes_writes(world, 0));
 }
 
 #[test]
@@ -493,4 +521,17 @@ fn a_replica_that_has_missed_the_failover_waits_for_the_new_primary_too() {
     world.run_while(9 * NODE_TIMEOUT, "it waits", |world| !world.leads(6));
     world.start(3);
     serves(&mut world, 3, &kept);
+}
+
+#[test]
+fn a_failed_primary_is_up_again_only_if_it_keeps_answering() {
+    let mut world = world(1);
+    let primary = world.id(0);
+    world.kill(3);
+    world.freeze(0);
+    world.run_until(3 * NODE_TIMEOUT, "it has failed", |world| world.flags(1, &primary) == "master,fail");
+    world.run_for(2100);
+    world.thaw(0);
+    world.run_while(800, "it may flap", |world| world.flags(1, &primary) == "master,fail");
+    world.run_until(500, "it is up", |world| world.flags(1, &primary) == "master");
 }

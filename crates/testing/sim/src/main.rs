@@ -1,5 +1,7 @@
 //! Runs seeds of the simulator until one fails, and prints that failure.
 
+mod enumeration;
+
 use canary::{with_bug, Bug};
 use clap::{Parser, ValueEnum};
 use sim::fleet::{self, Pairs, Plot, Summary, SyncRun, SYNC_CANARIES};
@@ -179,7 +181,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Search => fleet::run_search(seed).and_then(|_| fleet::run_search_in_cluster(seed)).map(print),
         Part::Small => fleet::run_small(seed).map(print),
         Part::Failovers => fleet::run_failovers(seed).map(print),
-        Part::Pairs => run_pairs(seed, options),
+        Part::Pairs => enumeration::run(seed, options),
         Part::Large => fleet::run_mass_failure(seed, LARGE).map(print),
         Part::Progress => fleet::run_progress(seed).map(print),
         Part::Moves => fleet::run_atomic_move(seed).map(print),
@@ -219,28 +221,4 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             fleet::run(seed, options.length).map(print)
         }
     })
-}
-
-fn run_pairs(seed: u64, options: &Options) -> Result<(), Failure> {
-    let pairs = Pairs::of(seed)?;
-    let is_chosen = |&number: &usize| {
-        options.pair.map_or((seed + number as u64).is_multiple_of(options.one_in), |it| it == number)
-    };
-    let (mut played, mut failed) = (0, 0);
-    for number in (0..pairs.count()).filter(is_chosen) {
-        played += 1;
-        match pairs.run(number) {
-            Ok(_) => {}
-            Err(failure) if !options.keep_going => return Err(failure),
-            Err(Failure { what, .. }) => {
-                println!("seed {seed} fails: {}", what.lines().next().unwrap_or_default());
-                failed += 1;
-            }
-        }
-    }
-    println!("seed {seed}: {played} of {} pairs", pairs.count());
-    match failed {
-        0 => Ok(()),
-        _ => Err(Failure { seed, what: format!("{failed} pairs") }),
-    }
 }

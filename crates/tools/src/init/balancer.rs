@@ -11,8 +11,9 @@ pub const CA_FILE: &str = "ringslot-ca.crt";
 const FLOATING: &str =
     "    # HAProxy also starts while this address is on another machine, as a floating address may be.\n";
 /// The resolver of HAProxy knows neither /etc/hosts nor search domains, and takes a server out whose name it cannot find.
-const NAMES: &str = "    # Each host has two lines. The first has the address that its name had at the start, also from /etc/hosts. The second\n    \
-                     # follows changes in DNS. A name that is not found takes only its own line out.\n";
+const NAMES: &str = "    # Each host has two lines. The second follows changes in DNS. The first has the address that the name had at the\n    \
+                     # start, also from /etc/hosts, and is used only while DNS leads to no node.\n    \
+                     option allbackups\n";
 const RESOLVERS: &str = "
 resolvers ringslot
     parse-resolv-conf
@@ -43,7 +44,7 @@ pub fn text(options: &Options, address: &Endpoint) -> String {
         text += &match host {
             Host::Ip(_) => format!("    server node{number} {place}\n"),
             Host::Name(_) => format!(
-                "    server node{number} {place} init-addr libc,none\n    server node{number}-dns {place} init-addr none resolvers ringslot resolve-prefer ipv4\n"
+                "    server node{number} {place} init-addr libc,none backup\n    server node{number}-dns {place} init-addr none resolvers ringslot resolve-prefer ipv4\n"
             ),
         };
     }

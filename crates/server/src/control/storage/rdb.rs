@@ -107,6 +107,7 @@ impl Storage {
                     path.display()
                 );
                 self.remove(temporary).await;
+                self.aside.handle_failure(&error);
                 if self.snapshots.abort(id) {
                     let clients = self.saves.borrow_mut().handle_failure();
                     self.save_is_over(clients, false);

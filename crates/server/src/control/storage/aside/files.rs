@@ -115,32 +115,27 @@ impl Order {
     }
 }
 
-/// The free space that the node needs for its own files.
+/// What tells how much free space the node needs for its own files.
 #[derive(Clone, Copy)]
-pub enum Room {
-    /// A snapshot is being written or loaded, so the free space tells little.
-    Unknown,
-    /// As much as its AOF has, because a new base is hardly larger.
-    ForAof(u64),
-    /// Twice as much as its last snapshot has, because the data may have grown.
-    ForSnapshot,
+pub struct Room {
+    /// The size of the AOF, if there is one. A new base is hardly larger.
+    pub aof_bytes: Option<u64>,
+    /// Whether a snapshot has just failed for lack of space.
+    pub has_run_out: bool,
 }
 
 impl Room {
-    fn bytes(self, config: &Config) -> u64 {
-        match self {
-            Room::ForAof(bytes) => bytes,
-            Room::ForSnapshot if !config.save().is_empty() => {
-                2 * file_length(&dump_path(config)).ok().flatten().unwrap_or(0)
-            }
-            Room::ForSnapshot | Room::Unknown => 0,
-        }
+    /// Returns the bytes that are needed. Without an AOF that is twice the last snapshot, because the data may have grown.
+    fn bytes(self, config: &Config, free: u64) -> u64 {
+        let saved = || file_length(&dump_path(config)).ok().flatten().filter(|_| !config.save().is_empty());
+        let expected = self.aof_bytes.unwrap_or_else(|| 2 * saved().unwrap_or(0));
+        expected.max(if self.has_run_out { free.saturating_add(1) } else { 0 })
     }
 }
 
 /// Deletes the sets that are incomplete or do not stay. Returns the others, oldest first, and the last error. One set that
-/// cannot be read or deleted must not let the others heap up. `needed` is the room for rule 4.
-pub fn tidy(config: &Config, needed: Room) -> io::Result<(Vec<AsideSet>, Option<io::Error>)> {
+/// cannot be read or deleted must not let the others heap up. Rule 4 applies only with a `room`.
+pub fn tidy(config: &Config, room: Option<Room>) -> io::Result<(Vec<AsideSet>, Option<io::Error>)> {
     let (mut complete, mut unwanted, mut error) = (Vec::new(), Vec::new(), None);
     for time in times(config)? {
         let set = directory(config, time);
@@ -164,11 +159,11 @@ pub fn tidy(config: &Config, needed: Room) -> io::Result<(Vec<AsideSet>, Option<
     }
     let free = free_bytes(&in_directory(config, Path::new("."))).unwrap_or(u64::MAX);
     let sizes: Vec<u64> = sets.iter().map(|(_, set)| set.bytes).collect();
-    let needed = if sets.is_empty() { 0 } else { needed.bytes(config) };
+    let needed = room.filter(|_| !sets.is_empty()).map_or(0, |room| room.bytes(config, free));
     for (set, _) in sets.drain(..retention::crowded_out(&sizes, free, needed)) {
         tracing::warn!(
             "{} has to go before its time, and writes that only it has are lost. The disk has {free} bytes free, and this node \
-             needs up to {needed} to save its data.",
+             may need more to save its data.",
             set.display()
         );
         unwanted.push(set);

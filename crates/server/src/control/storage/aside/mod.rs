@@ -46,6 +46,8 @@ pub struct Aside {
     next_look_us: Cell<u64>,
     /// Whether the last look has failed.
     has_complained: Cell<bool>,
+    /// Whether a snapshot has failed for lack of space since the last look.
+    has_run_out: Cell<bool>,
     /// The result of the last order.
     made: Cell<Option<io::Result<PathBuf>>>,
     /// The progress of the set for which a full sync waits.
@@ -54,9 +56,10 @@ pub struct Aside {
 
 impl Aside {
     pub fn new(env: &Rc<Env>) -> Aside {
-        let (facts, is_working, next_look_us, has_complained, made, awaited) = Default::default();
+        let (facts, is_working, next_look_us, has_complained, has_run_out, made, awaited) =
+            Default::default();
         let (env, worker) = (Rc::clone(env), Worker::new("aside"));
-        Aside { env, worker, facts, is_working, next_look_us, has_complained, made, awaited }
+        Aside { env, worker, facts, is_working, next_look_us, has_complained, has_run_out, made, awaited }
     }
 
     pub fn facts(&self) -> AsideFacts {
@@ -68,6 +71,11 @@ impl Aside {
         self.next_look_us.set(0);
     }
 
+    /// Notes that a snapshot or the base of an AOF could not be written.
+    pub fn handle_failure(&self, error: &io::Error) {
+        self.has_run_out.set(lacks_room(error) && !self.facts.borrow().sets.is_empty());
+    }
+
     fn is_due(&self) -> bool {
         !self.is_working.get() && mono_us() >= self.next_look_us.get()
     }
@@ -75,13 +83,13 @@ impl Aside {
     /// Makes a set, and returns its directory.
     async fn make(self: &Rc<Self>, order: Order) -> io::Result<PathBuf> {
         self.env.until(|| !self.is_working.get()).await;
-        self.begin_job(Some(order), Room::Unknown);
+        self.begin_job(Some(order), None);
         self.env.until(|| !self.is_working.get()).await;
         self.made.take().unwrap_or_else(|| Err(io::Error::other("its thread has panicked")))
     }
 
     /// Carries out the order, if there is one, and then deletes the sets that do not stay.
-    fn begin_job(self: &Rc<Self>, order: Option<Order>, needed: Room) {
+    fn begin_job(self: &Rc<Self>, order: Option<Order>, room: Option<Room>) {
         let (this, config) = (Rc::clone(self), self.env.config());
         self.is_working.set(true);
         self.next_look_us.set(u64::MAX);
@@ -90,7 +98,7 @@ impl Aside {
                 let config = Arc::clone(&config);
                 this.made.set(this.worker.run(&this.env.cx, move || order.carry_out(&config)).await.ok());
             }
-            let found = this.env.cx.spawn_io(move || files::tidy(&config, needed)).await;
+            let found = this.env.cx.spawn_io(move || files::tidy(&config, room)).await;
             this.note_found(found.unwrap_or_else(|error| (this.facts().sets, Some(error))));
             this.is_working.set(false);
             this.env.changed.notify();
@@ -121,11 +129,12 @@ impl Storage {
     /// Deletes the sets that do not stay, if it is time to look.
     pub(super) fn look_at_sets(&self) {
         if self.aside.is_due() {
+            // While a snapshot is being written or loaded, the free space tells little.
             let is_busy =
                 self.snapshots.purpose().is_some() || self.loading.is_under_way() || self.is_putting_aside();
-            let aof = self.with_appender(|aof| Room::ForAof(aof.rewrites.size));
-            self.aside
-                .begin_job(None, if is_busy { Room::Unknown } else { aof.unwrap_or(Room::ForSnapshot) });
+            let aof_bytes = self.with_appender(|aof| aof.rewrites.size);
+            let room = (!is_busy).then(|| Room { aof_bytes, has_run_out: self.aside.has_run_out.take() });
+            self.aside.begin_job(None, room);
         }
     }
 

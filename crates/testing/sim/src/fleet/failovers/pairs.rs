@@ -159,6 +159,14 @@ struct Pair {
     second: Fault,
 }
 
+impl Pair {
+    /// Plays all that comes before the second fault.
+    fn begin(self, run: &mut Run) -> Result<(), String> {
+        begin(run, self.first)?;
+        run.pass(self.after_us)
+    }
+}
+
 /// How a pair of faults has ended, before the nodes came back that were gone for good.
 #[derive(Debug, Default)]
 struct Outcome {
@@ -232,10 +240,24 @@ impl Pairs {
         (0..self.count()).filter(move |&number| self.name(number).ends_with(text))
     }
 
+    /// Returns whether two pairs are the same up to their second faults.
+    pub fn begin_alike(&self, one: usize, other: usize) -> bool {
+        self.pairs[one].after_us == self.pairs[other].after_us
+    }
+
     /// Plays the pair with this number, and checks all rules.
     pub fn run(&self, number: usize) -> Result<Summary, Failure> {
-        let pair = self.pairs[number];
-        let judged = self.play(pair, |outcome| self.compare_with_kills(pair, outcome));
+        self.run_chosen(number, || number)
+    }
+
+    /// Plays a pair up to its second fault. There `choose` tells with which pair to go on, among those that begin alike.
+    pub fn run_chosen(&self, mut number: usize, choose: impl FnOnce() -> usize) -> Result<Summary, Failure> {
+        let judged = self.new_run().judge(self.seed, |run| {
+            self.pairs[number].begin(run)?;
+            number = choose();
+            let outcome = self.finish(run, self.pairs[number])?;
+            self.compare_with_kills(self.pairs[number], outcome)
+        });
         let named = |what| format!("pair {number} ({}): {what}", self.name(number));
         judged.map_err(|Failure { seed, what }| Failure { seed, what: named(what) })
     }
@@ -244,24 +266,17 @@ impl Pairs {
         Run::new(World::new(self.seed), Layout::of(self.shape))
     }
 
-    fn play(
-        &self,
-        pair: Pair,
-        judge: impl FnOnce(Outcome) -> Result<(), String>,
-    ) -> Result<Summary, Failure> {
-        self.new_run().judge(self.seed, |run| {
-            begin(run, pair.first)?;
-            run.pass(pair.after_us)?;
-            let second_us = run.site.now_us();
-            pair.second.make(run, REBOOT_US)?;
-            let serves = await_service(run, self.shape)?;
-            let has_all_writes = each_shard_has(run, |host| has_all_writes(run, host));
-            run.site.repair();
-            run.recover()?;
-            self.check_losses(run, pair)?;
-            let lost_before = lost(run).filter(|write| write.acknowledged_us < second_us).count();
-            judge(Outcome { serves, has_all_writes, lost_before })
-        })
+    /// Makes the second fault, and checks rules 1 and 3.
+    fn finish(&self, run: &mut Run, pair: Pair) -> Result<Outcome, String> {
+        let second_us = run.site.now_us();
+        pair.second.make(run, REBOOT_US)?;
+        let serves = await_service(run, self.shape)?;
+        let has_all_writes = each_shard_has(run, |host| has_all_writes(run, host));
+        run.site.repair();
+        run.recover()?;
+        self.check_losses(run, pair)?;
+        let lost_before = lost(run).filter(|write| write.acknowledged_us < second_us).count();
+        Ok(Outcome { serves, has_all_writes, lost_before })
     }
 
     /// Rule 2. After a stop of one node, a recovery has other steps than after a kill, so a later fault could not hit the same one.
@@ -275,12 +290,12 @@ impl Pairs {
         ];
         for twin in twins.into_iter().flatten().filter(|_| is_down || stopped.lost_before > 0) {
             let mut killed = Outcome::default();
-            let keep = |outcome| {
-                killed = outcome;
+            let played = self.new_run().judge(self.seed, |run| {
+                twin.begin(run)?;
+                killed = self.finish(run, twin)?;
                 Ok(())
-            };
-            self.play(twin, keep)
-                .map_err(|failure| format!("with a kill in place of the stop: {}", failure.what))?;
+            });
+            played.map_err(|failure| format!("with a kill in place of the stop: {}", failure.what))?;
             // A crash may lose the few writes of its last moment, or none.
             let few = (FAST_LOSS_US / super::TICK_US) as usize;
             if is_down && killed.serves || killed.serves && stopped.lost_before > killed.lost_before + few {

@@ -458,7 +458,8 @@ impl Site {
             }
         };
         let leader = self.leaders[shard];
-        let is_promoted = role == Role::Primary && node.was_replica;
+        // A winner holds writes until its role is on disk. If it ends before that, it has never led.
+        let is_promoted = role == Role::Primary && node.was_replica && !map.holds_writes;
         // A primary also leads again when its successor has given up.
         let is_next = if leader == host { !node.has_led } else { self.nodes[leader].was_replica };
         let leads = is_promoted || role == Role::Primary && is_next && map.state == cluster::ClusterState::Ok;
@@ -467,7 +468,10 @@ impl Site {
                 (node.host.length_of(&self.keys[shard]), if leads { "leads as" } else { "is" });
             self.log(host, format!("{verb} {role:?} in shard {shard}, with {bytes} bytes"));
         }
-        if map.sync.leads {
+        // A successor has changed the record before it leads.
+        let succeeds =
+            map.sync.waits_for.as_ref().is_some_and(|what| what.contains("the lease of the former primary"));
+        if (map.sync.leads || succeeds) && map.sync.term >= self.records[shard].term {
             self.records[shard] = map.sync.clone();
         }
         let outlook @ (is_up, members) = (map.state == cluster::ClusterState::Ok, map.sync.members.len());
@@ -480,7 +484,7 @@ impl Site {
             node.joined_us = self.world.now_us();
         }
         (node.role, node.shard, node.routing_version) = (role, shard, map.version);
-        node.was_replica = role != Role::Primary;
+        node.was_replica = role != Role::Primary || node.was_replica && !leads;
         if !leads {
             return was_absent.then_some(Event::Loaded);
         }
