@@ -126,6 +126,7 @@ fn the_balancer_starts_without_its_address_and_the_names_of_its_hosts() {
             text.contains("option clitcpka") && text.contains("a.invalid:6380 init-addr none resolvers"),
             "{text}"
         );
+        assert!(text.contains("a.invalid:6380 init-addr libc,none backup"), "{text}");
         let mut balancer = Command::new("/usr/sbin/haproxy")
             .arg("-db")
             .arg("-f")

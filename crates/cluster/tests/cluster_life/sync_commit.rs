@@ -288,6 +288,19 @@ fn a_member_that_has_stopped_holds_up_neither_a_hand_over_nor_the_clients_of_a_s
 }
 
 #[test]
+fn an_idle_leader_that_hands_over_stays_in_the_set_however_slowly_it_saves_its_role() {
+    let mut world = in_sync(1);
+    [0, 3].into_iter().for_each(|index| world.members[index].data.sync.is_idle = true);
+    world.members[0].disk.hangs_at = Some("myself,slave");
+    assert!(world.with_node(0, |cluster, now| cluster.hand_over(now)));
+    world.run_until(LEASE, "it leads", |world| world.serves(3));
+    world.run_for(200);
+    world.members[0].disk.hangs_at = None;
+    world.with_node(0, |cluster, now| cluster.handle_saved(now, cluster.save_version()));
+    world.run_while(400, "it is a member", |world| world.status(3).members.len() == 2);
+}
+
+#[test]
 fn a_leader_that_stops_keeps_its_last_replica_in_the_set() {
     let mut world = in_sync(1);
     world.freeze(3);

@@ -332,12 +332,15 @@ in_chunks!(
 );
 
 /// An empty primary waits for a replica with a slow disk. A primary wakes during a slow election, or before a frozen replica that has
-/// declared it failed.
+/// declared it failed. A replaced primary starts while all other nodes are down.
 #[test]
 fn a_late_election_erases_nothing() {
-    for (seed, second) in
-        [(21, "SlowFsyncs of All"), (29, "SlowFsyncs of Replica"), (204, "Pause of Replica")]
-    {
+    for (seed, second) in [
+        (21, "SlowFsyncs of All"),
+        (29, "SlowFsyncs of Replica"),
+        (204, "Pause of Replica"),
+        (25, "Crash of All"),
+    ] {
         let pairs = run_all([seed], Pairs::of).remove(0);
         let numbers = pairs.ending_with(second).map(|number| number as u64);
         assert!(!run_all(numbers, |number| pairs.run(number as usize)).is_empty());

@@ -9,7 +9,8 @@
 //! 1. If a majority of the voters runs, and each shard has a running node that can know that it has all writes, all shards serve.
 //!    Without sync commit, a former primary with data is enough.
 //! 2. An orderly stop ends no worse than `kill -9` at the same moment: it leaves no shard down, and loses no earlier write, unless
-//!    the kill does. With sync commit, a shard may stay down if the nodes that run lack an acknowledged write.
+//!    the kill does. A shard may stay down if it keeps writes that the kill loses. With sync commit, it may also if the nodes that
+//!    run lack an acknowledged write.
 //! 3. If the first fault hits a primary, and all nodes come back with their AOF, only the last writes before a crash are lost. With
 //!    sync commit, no write is ever lost.
 //!
@@ -298,7 +299,8 @@ impl Pairs {
             played.map_err(|failure| format!("with a kill in place of the stop: {}", failure.what))?;
             // A crash may lose the few writes of its last moment, or none.
             let few = (FAST_LOSS_US / super::TICK_US) as usize;
-            if is_down && killed.serves || killed.serves && stopped.lost_before > killed.lost_before + few {
+            let is_down_in_vain = is_down && killed.lost_before <= stopped.lost_before + few;
+            if killed.serves && (is_down_in_vain || stopped.lost_before > killed.lost_before + few) {
                 return Err(format!("a stop ends worse than a kill: {stopped:?}, and {killed:?}"));
             }
         }
