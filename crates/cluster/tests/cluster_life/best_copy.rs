@@ -408,16 +408,20 @@ fn an_open_link_that_brings_nothing_costs_no_second_node_timeout() {
     world.run_until(NODE_TIMEOUT + 500, "it takes over", |world| world.leads(3));
 }
 
+fn break_link(world: &mut World, from: usize, to: usize) {
+    let is_it = |&wire: &usize| world.network.wires[wire].ends.map(|(member, ..)| member) == [from, to];
+    Vec::from_iter((0..world.network.wires.len()).filter(is_it))
+        .into_iter()
+        .for_each(|wire| world.break_wire(wire));
+}
+
 #[test]
 fn a_vote_that_finds_no_link_to_the_candidate_is_sent_again() {
     let mut world = world(1);
     world.kill(0);
     // Each link of a voter to the candidate breaks until it has voted.
     while !world.members[1].log.contains("Failover auth granted") {
-        let is_its_link = |&wire: &usize| world.network.wires[wire].ends.map(|(member, ..)| member) == [1, 3];
-        Vec::from_iter((0..world.network.wires.len()).filter(is_its_link))
-            .into_iter()
-            .for_each(|wire| world.break_wire(wire));
+        break_link(&mut world, 1, 3);
         world.run_for(1);
     }
     world.run_until(1000, "it is elected", |world| world.leads(3));
@@ -532,6 +536,7 @@ fn a_failed_primary_is_up_again_only_if_it_keeps_answering() {
     world.run_until(3 * NODE_TIMEOUT, "it has failed", |world| world.flags(1, &primary) == "master,fail");
     world.run_for(2100);
     world.thaw(0);
+    break_link(&mut world, 1, 0);
     world.run_while(800, "it may flap", |world| world.flags(1, &primary) == "master,fail");
     world.run_until(500, "it is up", |world| world.flags(1, &primary) == "master");
 }

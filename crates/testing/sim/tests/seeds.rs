@@ -319,6 +319,12 @@ fn with_default_settings_failovers_are_quick_and_lose_only_what_they_may() {
     assert!(runs.iter().any(|run| run.failovers > 0 && run.lost > 0), "{runs:#?}");
 }
 
+/// In this seed, two candidates ask in the same epoch when their disks work again.
+#[test]
+fn a_split_vote_after_an_outage_of_the_disks_is_repeated_soon() {
+    run_all([96], fleet::run_failovers);
+}
+
 /// Plays one pair of faults of each seed. `make sim PART=pairs` plays all.
 fn run_some_pairs(seeds: impl Iterator<Item = u64>) {
     run_all(seeds, |seed| Pairs::of(seed).and_then(|pairs| pairs.run(seed as usize * 31 % pairs.count())));

@@ -32,6 +32,8 @@ const FIRST_REPEAT_MS: u64 = 100;
 const LONGEST_REPEAT_MS: u64 = 2000;
 /// Votes arrive within a round trip and a save. After this time we give up an epoch that others have used. It doubles with each try.
 const VOTES_ARRIVE_MS: u64 = 200;
+/// The first split vote counts with a save of this length at most. A longer one may be an outage of the disk that is over.
+const FIRST_SAVE_MS: u64 = 500;
 /// How often the whole time for the votes doubles.
 const MOST_DOUBLINGS: u32 = 3;
 /// How long the candidate of another shard may take for its turn. It grows with each of our first tries, because disks may be slow.
@@ -181,12 +183,13 @@ impl Cluster {
         // The voters' disks may be as slow as ours.
         let saved_ms = *request.saved_ms.get_or_insert(now_ms);
         let save_ms = saved_ms.saturating_sub(request.sent_ms).min(timeout);
-        let arrive_ms = (VOTES_ARRIVE_MS << self.election.tries.saturating_sub(1).min(16)) + 2 * save_ms;
         let doublings = self.election.tries.saturating_sub(1).min(MOST_DOUBLINGS);
         let timeout = match is_planted(Bug::CandidateIsHasty) {
             true => timeout,
             false => timeout.saturating_mul(1 << doublings).saturating_add(2 * save_ms),
         };
+        let save_ms = if self.election.tries > 1 { save_ms } else { save_ms.min(FIRST_SAVE_MS) };
+        let arrive_ms = (VOTES_ARRIVE_MS << self.election.tries.saturating_sub(1).min(16)) + 2 * save_ms;
         let is_overtaken = current_epoch > request.epoch;
         let is_contested = is_overtaken || request.has_rival;
         if now_ms.abs_diff(saved_ms) >= if is_contested { arrive_ms.min(timeout) } else { timeout } {
