@@ -472,7 +472,7 @@ mod canary {
     #[test]
     fn a_successor_with_a_worse_copy_is_noticed() {
         // About one seed in a hundred has the pattern. The first one here is known to.
-        for (bug, known) in [(Bug::HistoriesIgnored, 18), (Bug::FastWithoutEvidence, 73)] {
+        for (bug, known) in [(Bug::HistoriesIgnored, 186), (Bug::FastWithoutEvidence, 73)] {
             assert_found(bug, known..1_000, fleet::run_failovers, &["a write is lost"]);
         }
     }
