@@ -479,8 +479,7 @@ fn takes_writes(world: &World, index: usize) -> bool {
 fn a_primary_that_was_cut_off_waits_for_a_slow_winner_and_outbids_a_silent_one() {
     let mut world = world(1);
     world.members[3].disk.hangs_at = Some("myself,master");
-    world.cut_one_way(&[0], &[1, 2, 3, 4, 5]);
-    world.cut_one_way(&[1, 2, 3, 4, 5], &[0]);
+    world.cut(&[0], &[1, 2, 3, 4, 5]);
     world.run_until(3 * NODE_TIMEOUT, "it is elected", |world| world.leads(3) && !world.is_ok(0));
     world.heal();
     world.run_while(5 * NODE_TIMEOUT, "writes wait", |world| !takes_writes(world, 0));
