@@ -54,11 +54,10 @@ impl Disk {
         fs::write(self.occupied(), vec![0; MORE_THAN_FITS]).expect_err("the disk is smaller");
     }
 
-    /// Takes all space that is left, but for so many bytes.
+    /// Takes all space that is left, but for so many bytes. These are free at every moment, because a node may be watching.
     pub fn fill_but_for(&self, bytes: usize) {
-        self.fill();
-        let taken = fs::metadata(self.occupied()).expect("it was written").len();
-        self.occupy(taken as usize - bytes);
+        let disk = rustix::fs::statvfs(self.path()).expect("it is mounted");
+        self.occupy((disk.f_bavail * disk.f_frsize) as usize - bytes);
     }
 
     /// Gives back the space that was taken.

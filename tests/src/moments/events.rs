@@ -389,5 +389,5 @@ fn stop_and_start(stage: &mut Stage) {
 }
 
 fn fill_disk(stage: &mut Stage) {
-    stage.disk.as_ref().expect("the event has one").fill_but_for(0);
+    stage.disk.as_ref().expect("the event has one").fill();
 }

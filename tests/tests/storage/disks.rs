@@ -240,7 +240,7 @@ fn a_node_starts_on_a_full_disk_and_writes_when_there_is_space() {
         write(&mut server.client(), 0..50);
         server.client().call(&["SAVE"]).ok();
         let stopped = server.stop();
-        disk.fill_but_for(0);
+        disk.fill();
         let server = stopped.with("appendonly", "yes").start_again();
         assert_has(&server, 50);
         let mut client = server.client();
