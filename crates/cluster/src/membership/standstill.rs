@@ -6,7 +6,8 @@
 //!     a replica asks for votes, or tells that it has won -'
 //! ```
 //!
-//! 1. This applies only to a primary that an election can replace. Sync commit has its own rules.
+//! 1. This applies only to a primary that an election can replace. Any replica counts: one that does not stand now may do so while
+//!    this node stands still, as when its disk works again. Sync commit has its own rules.
 //! 2. Only the answer to a ping from after the beginning counts. A voter that knows of a successor names it, and the writes that
 //!    have waited are redirected.
 //! 3. Writes wait for the answers for two node timeouts at most. By then, a node without a majority refuses them (`health.rs`).
@@ -34,7 +35,7 @@ const ELECTION_TICKS: u64 = 15;
 fn lease_ms(cx: &View<'_>) -> Option<u64> {
     let can_be_replaced = cx.me().owns_slots()
         && !cx.facts.has_record
-        && cx.replicas().any(|(_, replica)| !replica.no_failover)
+        && cx.replicas().next().is_some()
         && cx.has_quorum(|key, _| key != cx.myself);
     can_be_replaced.then(|| cx.settings.node_timeout_ms.max(MIN_LEASE_MS))
 }

@@ -9,12 +9,13 @@ fn holds_writes(world: &World) -> bool {
 
 #[test]
 fn only_a_primary_that_an_election_can_replace_needs_a_lease() {
-    for (primaries, replicas, no_failover) in [(1, 1, false), (2, 1, false), (3, 0, false), (3, 1, true)] {
-        let settings = |_| Settings { no_failover, ..Settings::default() };
-        let world = World::with_replicas_seeded(0, primaries, replicas, settings);
+    for (primaries, replicas) in [(1, 1), (2, 1), (3, 0)] {
+        let world = World::with_replicas(primaries, replicas);
         assert_eq!(world.node(0).lease_ms(), None, "{primaries} primaries with {replicas} replicas");
     }
-    let world = World::with_replicas(3, 1);
+    // A replica that does not stand may change its mind during a standstill.
+    let world =
+        World::with_replicas_seeded(0, 3, 1, |_| Settings { no_failover: true, ..Settings::default() });
     assert_eq!(world.node(0).lease_ms(), Some(world.node(0).settings().node_timeout_ms));
     assert_eq!(world.node(3).lease_ms(), None);
 }
