@@ -6,13 +6,13 @@
 //!     a replica asks for votes, or tells that it has won -'
 //! ```
 //!
-//! 1. This applies only to a primary that an election can replace. Any replica counts: one that does not stand now may do so while
-//!    this node stands still, as when its disk works again. Sync commit has its own rules.
+//! 1. This applies only to a primary that an election can replace. Any node without slots counts: one whose disk is full may
+//!    follow this node and not have said so. Sync commit has its own rules.
 //! 2. Only the answer to a ping from after the beginning counts. A voter that knows of a successor names it, and the writes that
 //!    have waited are redirected.
 //! 3. Writes wait for the answers for two node timeouts at most. By then, a node without a majority refuses them (`health.rs`).
 //! 4. Writes also wait while a replica may be winning an election, for as long as that takes on slow disks. Then the pings begin anew.
-//! 5. A replica may have won, and have fallen silent before its claim has left. That claim would later erase what this node serves.
+//! 5. A replica may have fallen silent before its claim, or its request for votes, has left. That would later erase what this node serves.
 //!    So with a silent replica, this node goes on under an epoch above that of any election, if all other voters have answered.
 //!
 //! Not here: the clock of the lease. The shell has one that steps of the wall clock do not move.
@@ -35,7 +35,7 @@ const ELECTION_TICKS: u64 = 15;
 fn lease_ms(cx: &View<'_>) -> Option<u64> {
     let can_be_replaced = cx.me().owns_slots()
         && !cx.facts.has_record
-        && cx.replicas().next().is_some()
+        && cx.others().any(|(_, node)| !node.owns_slots())
         && cx.has_quorum(|key, _| key != cx.myself);
     can_be_replaced.then(|| cx.settings.node_timeout_ms.max(MIN_LEASE_MS))
 }
@@ -85,7 +85,7 @@ impl Standstill {
         let is_silent = |key: NodeKey| self.answers.of(key).is_none();
         let is_ours = |node: &Node| node.replica_of() == Some(cx.myself);
         let may_outbid = !cx.facts.came_back && !cx.me().copy.is_sick && !is_planted(Bug::SilentWinnerStays);
-        let is_in_doubt = may_outbid && has_later_epoch(cx) && cx.replicas().any(|(key, _)| is_silent(key));
+        let is_in_doubt = may_outbid && cx.replicas().any(|(key, _)| is_silent(key));
         let silent =
             || cx.others().filter(|&(key, node)| (node.is_voter() || is_ours(node)) && is_silent(key));
         let may_answer = is_in_doubt && age < ELECTION_TICKS && silent().any(|(key, _)| cx.is_linked(key));

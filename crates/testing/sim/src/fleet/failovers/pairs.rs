@@ -11,8 +11,9 @@
 //! 2. An orderly stop ends no worse than `kill -9` at the same moment: it leaves no shard down, and loses no earlier write, unless
 //!    the kill does. A shard may stay down if it keeps writes that the kill loses. With sync commit, it may also if the nodes that
 //!    run lack an acknowledged write.
-//! 3. If the first fault hits a primary, and all nodes come back with their AOF, only the last writes before a crash are lost. With
-//!    sync commit, no write is ever lost.
+//! 3. If the first fault hits a primary, and all nodes come back with their AOF, only the last writes before a crash are lost. On a
+//!    slow disk, a primary takes longer than the node timeout to start, so the crash of its replica counts, too. With sync commit, no
+//!    write is ever lost.
 //!
 //! Nodes with the same part get the same faults, so only one of them is tried.
 
@@ -311,7 +312,9 @@ impl Pairs {
     fn check_losses(&self, run: &Run, Pair { first, second, .. }: Pair) -> Result<(), String> {
         let all_return = first.1 == Victim::Primary && !first.is_for_good() && !second.is_for_good();
         let is_before_crash = |write: &Write| {
-            let moment = write.sent_us..=write.acknowledged_us + FAST_LOSS_US;
+            let starts_late = first.0 == Kind::SlowFsyncs && second == Fault(Kind::Crash, Victim::All);
+            let without_replica_us = if starts_late { IN_TURN_US * self.shape.shards as u64 } else { 0 };
+            let moment = write.sent_us..=write.acknowledged_us + FAST_LOSS_US + without_replica_us;
             run.site.nodes[write.host].crashes_us.iter().any(|at_us| moment.contains(at_us))
         };
         let is_promised = |write: &&Write| match self.shape.recipe {
