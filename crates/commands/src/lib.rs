@@ -64,7 +64,7 @@ pub use state::search as indexing;
 pub use state::subscribers::Published;
 pub use state::transaction::{LongCall, LongReplies, RunsAt, Transaction, Watched, WatchedKey};
 pub use state::{
-    acl_log, core_ports, facts, functions, hand_over, health, passing, repeats, subscribers, tracking,
+    acl_log, budget, core_ports, facts, functions, hand_over, health, repeats, subscribers, tracking,
 };
 pub use state::{script_name, CoreChoice, ReplyMode, ScriptName, Scripts, Session, StreamErrors};
 pub use statistics::{LatencyEvent, LatencyEvents, Paused};

@@ -3,6 +3,7 @@
 //! Not here: the commands that read and change this state, and the contexts through which they reach it (`framework.rs`).
 
 pub mod acl_log;
+pub mod budget;
 pub mod change_gate;
 pub mod command_log;
 pub mod core_ports;
@@ -12,7 +13,6 @@ pub mod functions;
 pub mod hand_over;
 pub mod health;
 mod key_filter;
-pub mod passing;
 pub mod repeats;
 pub(crate) mod scripts;
 pub mod search;

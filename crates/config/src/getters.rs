@@ -390,8 +390,6 @@ impl Config {
         repl_aside_ttl: u64 = ReplAsideTtl;
         /// After how many milliseconds a script or function can be killed.
         busy_reply_threshold: u64 = BusyReplyThreshold;
-        /// How many bytes the scripts and functions of a core may use.
-        script_memory_limit: usize = ScriptMemoryLimit;
         /// After how many milliseconds a query without TIMEOUT fails; 0 for never.
         search_timeout: u64 = SearchTimeout;
         /// For how many items a Bloom filter is made if no command says it.
@@ -635,7 +633,7 @@ impl Config {
             Value::OutputLimits(limits) => *limits,
             _ => [no_limit; 3],
         };
-        OutputLimits { normal, replica, pubsub }
+        OutputLimits { normal, replica: self.fit_replica_limit(replica), pubsub }
     }
 
     /// When to save snapshots.

@@ -22,6 +22,7 @@ mod access;
 mod announcement;
 mod directive;
 mod getters;
+mod headroom;
 mod included;
 mod load;
 pub mod modules;

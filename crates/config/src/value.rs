@@ -13,6 +13,11 @@ use crate::directive::{Check, Directive, Kind, NumberForm, Special};
 use crate::seeds;
 use crate::Announcement;
 
+const MIB: u64 = 1 << 20;
+/// The default of `client-output-buffer-limit replica`.
+pub(crate) const REPLICA_LIMIT: OutputLimit =
+    OutputLimit { hard_bytes: 256 * MIB, soft_bytes: 64 * MIB, soft_seconds: 60 };
+
 /// The value of one directive.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
@@ -249,14 +254,13 @@ impl Value {
 }
 
 fn default_of_special(special: Special) -> Value {
-    const MIB: u64 = 1 << 20;
     match special {
         Special::Dir => Value::Text(Some(b".".to_vec())),
         // Redis has three rules by default. Here nothing is saved, and CONFIG GET says so.
         Special::Save => Value::Save(SAVE_POINTS.to_vec()),
         Special::ClientOutputBufferLimit => Value::OutputLimits([
             OutputLimit { hard_bytes: 0, soft_bytes: 0, soft_seconds: 0 },
-            OutputLimit { hard_bytes: 256 * MIB, soft_bytes: 64 * MIB, soft_seconds: 60 },
+            REPLICA_LIMIT,
             OutputLimit { hard_bytes: 32 * MIB, soft_bytes: 8 * MIB, soft_seconds: 60 },
         ]),
         Special::OomScoreAdjValues => Value::OomScores([0, 200, 800]),

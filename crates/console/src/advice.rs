@@ -219,7 +219,8 @@ fn of_resources(figures: &Figures, takes_writes: bool, add: &mut impl FnMut(Prob
     }
     // A cache that evicts is meant to be full.
     let maxmemory = if signs.refuses_when_full { figures.maxmemory } else { 0 };
-    let is_full = takes_writes && figures.memory >= maxmemory;
+    // Ringslot refuses a write that would exceed the limit, so a full node stays a little below it.
+    let is_full = takes_writes && figures.memory >= maxmemory - (maxmemory / 100).min(1 << 20);
     let limits = [
         (if is_full { problems::FULL } else { problems::NEAR_MAXMEMORY }, figures.memory, maxmemory),
         (problems::NEAR_MACHINE, signs.resident_memory, signs.system_memory),

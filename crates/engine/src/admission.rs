@@ -14,10 +14,12 @@
 
 mod cluster;
 mod gates;
+mod memory;
 mod overdraft;
 mod script;
 
 pub use gates::{BusLoad, Gates, IndexGate, Loading, Pause, PlainGate, SyncGate};
+pub(crate) use memory::FreeMemory;
 pub(crate) use script::command_flags;
 pub use script::ScriptRights;
 

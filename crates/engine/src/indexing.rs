@@ -53,8 +53,11 @@ impl Engine {
                 1
             });
         };
-        let (indexes, routing, passing) = (&mut facts.indexes, facts.routing.as_deref(), &facts.node.passing);
-        job.step(&mut Step { indexes, keyspace, routing, passing, now_ms: now.unix_ms(), deleted }, budget);
+        let (indexes, routing, buffers) = (&mut facts.indexes, facts.routing.as_deref(), &facts.node.budget);
+        job.step(
+            &mut Step { indexes, keyspace, routing, budget: buffers, now_ms: now.unix_ms(), deleted },
+            budget,
+        );
         if deletes {
             self.after_removals();
         }

@@ -163,6 +163,8 @@ pub struct Engine {
     pub stopwatch: Stopwatch,
     /// How long replies may get.
     reply_room: ReplyRoom,
+    /// What the keys leave of `maxmemory`.
+    free_memory: admission::FreeMemory,
     /// Which commands are looked at more closely.
     samples: Samples,
     /// The id of the last entry in the slow log whose client this core does not know.
@@ -210,6 +212,7 @@ impl Engine {
             // The stopwatch stands still until the shell gives the core a clock.
             stopwatch: Stopwatch::new(quanta::Clock::mock().0),
             reply_room: ReplyRoom::default(),
+            free_memory: Default::default(),
             samples: Samples::new(!seed),
             slow_entry: None,
             log: CoreLog::default(),
@@ -395,7 +398,7 @@ impl Engine {
             self.show(db, session, args);
         }
         if !self.effects.pushes.is_empty() && (session.in_script || session.in_exec) {
-            self.effects.bound_pushes(self.facts.node.passing.most() as usize);
+            self.effects.bound_pushes(self.facts.node.budget.balance().most() as usize);
         }
         // The AOF may lack a part of a change until a long script has ended, so BUSY must not wait for it.
         match self.notes_shown() && !matches!(result, Err(CommandError::BusyScript { .. })) {

@@ -17,7 +17,7 @@
 //! Not here: waiting and reserving (`node`).
 
 use crate::{Engine, Found, How, Outcome};
-use commands::passing::{Overdrawn, SMALL};
+use commands::budget::{Balance, Overdrawn, SMALL};
 use commands::table::Categories;
 use commands::{Command, CommandError, Later, LongCall, LongReplies, Run, Session};
 use resp::{Args, Mark, Reply};
@@ -43,7 +43,7 @@ pub struct ReplyRoom {
     first_try: usize,
     /// The bytes up to which a reply is short.
     short: usize,
-    /// The bytes that all replies of the node may take.
+    /// The bytes up to which one reply may repeat values.
     most: usize,
     /// Rule 1: the try of the transaction that runs.
     whole: Option<WholeTry>,
@@ -74,7 +74,7 @@ impl ReplyRoom {
 
     /// Returns up to how many bytes a reply is short.
     #[inline]
-    pub(crate) fn short(&self) -> usize {
+    pub fn short(&self) -> usize {
         self.short
     }
 
@@ -98,18 +98,21 @@ impl Engine {
         &self.reply_room
     }
 
-    /// Takes the room of the node into account. So many `cores` may be making replies at this moment.
+    /// Takes the node's buffer budget into account. Returns its figures, if it bounds replies.
     #[inline]
-    pub fn review_reply_room(&mut self, cores: u8) {
+    pub fn review_reply_room(&mut self) -> Option<Balance> {
         let is_bounded = self.settings.maxmemory != 0 || self.settings.output_limits.normal.hard_bytes != 0;
         (self.reply_room.is_bounded, self.gates.overdrawn) = (is_bounded, Overdrawn::No);
-        if is_bounded {
-            let (passing, least) = (&self.facts.node.passing, self.facts.node.scale.of(SMALL));
-            self.reply_room.first_try = (passing.room() / i64::from(cores.max(1))).max(least as i64) as usize;
-            (self.reply_room.short, self.reply_room.most) = (least, passing.most() as usize);
-            passing.long_kinds().handle_orphaned(self.keyspace.take_orphaned());
-            self.gates.overdrawn = passing.review_overdraft();
+        if !is_bounded {
+            return None;
         }
+        let (budget, short) = (&self.facts.node.budget, self.facts.node.scale.of(SMALL));
+        budget.handle_replaced(self.keyspace.take_orphaned());
+        let balance = budget.balance();
+        self.reply_room.first_try = balance.longest_reply(self.free_memory.active_cores).max(short);
+        (self.reply_room.short, self.reply_room.most) = (short, balance.most() as usize);
+        self.gates.overdrawn = balance.overdrawn();
+        Some(balance)
     }
 
     /// Runs a command that can repeat.

@@ -31,6 +31,8 @@ pub struct Settings {
     pub access: Access,
     /// `maxmemory`, bytes; 0 is no limit.
     pub maxmemory: u64,
+    /// The bytes that the buffers of clients may take on top of it.
+    pub buffer_overdraft: u64,
     /// `maxmemory-clients`, bytes; 0 is no limit.
     pub maxmemory_clients: u64,
     /// Which keys are evicted above `maxmemory`, if any.
@@ -118,6 +120,7 @@ impl Settings {
             access: Access { touch, expired: Expired::Remove },
             // Sums with the limit have to fit an `i64`.
             maxmemory: config.maxmemory().min(1 << 60),
+            buffer_overdraft: config.buffer_overdraft().min(1 << 56),
             maxmemory_clients: config.maxmemory_clients(),
             victims: victims(config).filter(|_| !config.import_mode()),
             types: TypeLimits::of(config, hash_seed),

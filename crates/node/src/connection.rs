@@ -3,9 +3,9 @@
 //!     Ready --commands for other cores--> Away --batch comes home--> Ready
 //!     Ready --CLUSTER, CONFIG SET-------> Waiting (the batch is kept here) --answer--> Ready
 //!     Away  --batch comes home parked---> Blocked --claimed, or its time is over--> Away
-//!     any   --no room for more replies--> Resting (the commands are kept here) --room--> Ready
-//!     any   --peer sends nothing more---> half-closed: what was read is executed and answered, then it is closed
-//!     any   --peer gone-----------------> gone: what was read is still executed, replies are dropped
+//!     any   --no memory for a reply-----> Deferred (the commands are kept here) --memory--> Ready
+//!
+//! How a connection ends is its [`Stage`].
 //!
 //! 1. `input` begins at a command's first byte; it is empty while nothing is left over, so that an idle
 //!    connection owns no buffer.
@@ -13,26 +13,20 @@
 //! 3. While a batch is out, nothing of the connection is executed here: order (rule R8).
 //! 4. If the client leaves while its batch waits, `presence.rs` decides whether the rest is executed.
 
-use crate::holdings::{Holdings, Rest};
+use crate::flow::{Deferred, Flow, ReplyMemory};
 use crate::message::{Batch, ConnId};
 use crate::presence::{Delay, Presence};
 use crate::pushes::Unsent;
 use crate::relocation::Placement;
-use crate::stall::Stall;
+use crate::stage::Stage;
 use crate::waiters::WaitedKey;
-use commands::passing::SMALL;
+use commands::budget::Buffers;
 use commands::Session;
 use replication::sync::Shown;
 use resp::{OwnedBatch, Partial, Reply};
 use slot::Slot;
 use std::ops::Range;
 
-/// Input kept for a connection whose commands may not run now, bytes.
-pub const INPUT_KEPT: usize = 64 * 1024;
-/// Unsent replies above which a connection's commands wait, bytes.
-pub const REPLIES_KEPT: usize = 1024 * 1024;
-/// Buffers with more spare bytes have pages of their own, which take no memory until they are used.
-const MOST_SPARE: usize = 16 << 20;
 /// Input that is moved to the front of its buffer at once, bytes.
 const MOVED_AT_ONCE: usize = 1024 * 1024;
 
@@ -50,8 +44,10 @@ pub enum Whereabouts {
     Blocked(Box<Batch>),
     /// The next command of this batch does not run on this node: the client of a plain port takes it along.
     Stopped(Box<Batch>),
-    /// These commands wait for the client to read, or for room for a reply (`core/memory/room.rs`).
-    Resting(Box<Rest>),
+    /// These commands wait for the client to read, or for memory for a reply (`crate::flow`).
+    Deferred(Box<Deferred>),
+    /// No command runs any more: when all replies are out, the connection is given to the task that feeds replicas.
+    HandedOver,
 }
 
 /// A claim that came while the batch was away.
@@ -72,17 +68,8 @@ pub struct BigValue {
     pub buffer: Vec<u8>,
     /// Bytes that make it whole, CRLF included.
     pub whole: usize,
-    /// The buffer is with the shell.
-    pub asked: bool,
-}
-
-/// Bytes that have passed on a connection.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Moved {
-    /// From the client.
-    pub received: u64,
-    /// To the client, which has taken them.
-    pub taken: u64,
+    /// Up to how many bytes the shell fills the buffer, while it has that.
+    pub asked: Option<usize>,
 }
 
 /// The part of a turn that a connection has left.
@@ -166,15 +153,6 @@ impl Input {
     }
 }
 
-/// Returns the unused bytes in the buffer of long replies. The allocator may have given it pages that are resident already.
-#[inline]
-pub fn spare_bytes(reply: &Reply) -> usize {
-    match reply.copied() {
-        ..=SMALL => 0,
-        used => (reply.capacity() - used).min(MOST_SPARE),
-    }
-}
-
 /// The connections of a core.
 pub(crate) type Connections = std::collections::HashMap<ConnId, Box<Connection>, relay::BuildIdHasher>;
 
@@ -200,47 +178,23 @@ pub struct Connection {
     /// Bytes of replies that the shell is sending.
     pub in_flight: usize,
     /// Memory that these take.
-    pub in_flight_memory: usize,
-    /// The same with the spare bytes of their buffer.
-    pub in_flight_capacity: usize,
+    pub in_flight_memory: ReplyMemory,
     /// How long the replies were that were sent last.
     pub last_sent: usize,
     /// Where its commands run.
     pub whereabouts: Whereabouts,
     /// Claims that came while the batch was away.
     pub missed: Vec<Missed>,
-    /// The connection's commands wait while so many bytes of replies are unsent.
-    pub replies_room: usize,
-    /// Receiving stops while more bytes than these wait to be executed.
-    pub input_room: usize,
-    /// Whether these two are larger than usual, because the client writes before it reads.
-    pub has_more_room: bool,
-    /// Its passing memory.
-    pub holdings: Holdings,
-    /// The client is in the core's list of clients that are held back or have more room than usual.
-    pub is_looked_at: bool,
-    /// The shell's last answer about how many bytes have passed.
-    pub moved: Option<Moved>,
-    /// When it was first said that the client has taken so much, unix microseconds.
-    pub taken_us: u64,
-    /// The shell was told to stop receiving.
-    pub receive_paused: bool,
-    /// The peer is gone, or was told to go: nothing is sent any more.
-    pub gone: bool,
-    /// The peer is gone by itself, and nobody has stopped what it had sent from running.
-    pub runs_on: bool,
-    /// The peer sends nothing more, and may still read.
-    pub half_closed: bool,
+    /// Its flow control.
+    pub flow: Flow,
+    /// How far it is from its end.
+    pub stage: Stage,
     /// The connection counts among those with commands left to run whose client is gone, or may be.
     pub lingers: bool,
     /// Tells its batch that the client has left.
     pub presence: Presence,
     /// For what the rest of a closed client's commands have waited. With a delay, they run only in batches.
     pub delay: Delay,
-    /// Close when all replies are out.
-    pub close_after_replies: bool,
-    /// When all replies are out the connection is given to the task that feeds replicas.
-    pub leaves: bool,
     /// Another client's pushes are sent here: the connection does not move.
     pub is_pinned: bool,
     /// Whether the connection is on the right core.
@@ -261,14 +215,8 @@ pub struct Connection {
     pub last_us: u64,
     /// Since when it is known not to have logged in although it has to, unix milliseconds.
     pub stranger_since_ms: Option<u64>,
-    /// Since when its replies are above the soft limit, unix milliseconds.
-    pub above_soft_since_ms: Option<u64>,
     /// Bytes that it has in the core's sum of what clients take.
     pub counted: i64,
-    /// How many bytes of what is unsent tell of evicted keys, about.
-    pub of_eviction: usize,
-    /// When its replies have last waited for the node.
-    pub stall: Stall,
 }
 
 impl Connection {
@@ -285,27 +233,15 @@ impl Connection {
             out,
             unsent: Unsent::default(),
             in_flight: 0,
-            in_flight_memory: 0,
-            in_flight_capacity: 0,
+            in_flight_memory: ReplyMemory::default(),
             last_sent: 0,
             whereabouts: Whereabouts::Ready,
             missed: Vec::new(),
-            replies_room: REPLIES_KEPT,
-            input_room: INPUT_KEPT,
-            has_more_room: false,
-            holdings: Holdings::default(),
-            is_looked_at: false,
-            moved: None,
-            taken_us: 0,
-            receive_paused: false,
-            gone: false,
-            runs_on: false,
-            half_closed: false,
+            flow: Flow::default(),
+            stage: Stage::Open,
             lingers: false,
             presence: Presence::default(),
             delay: Delay::None,
-            close_after_replies: false,
-            leaves: false,
             is_pinned: false,
             placement: Placement::default(),
             highest: 0,
@@ -316,16 +252,13 @@ impl Connection {
             since_us: now_us,
             last_us: now_us,
             stranger_since_ms: None,
-            above_soft_since_ms: None,
             counted: 0,
-            of_eviction: 0,
-            stall: Stall::default(),
         }
     }
 
     /// Whether CLIENT LIST shows it. Whoever sees a client leave the list can rely on its commands having run.
     pub fn is_listed(&self) -> bool {
-        !self.gone || self.runs_on
+        self.stage != Stage::Ended
     }
 
     /// Whether its commands may be executed here now.
@@ -338,19 +271,20 @@ impl Connection {
         matches!(self.whereabouts, Whereabouts::Ready | Whereabouts::Blocked(_) | Whereabouts::Stopped(_))
     }
 
-    /// Whether its commands wait for it to read replies, or receiving has stopped, and nothing that the core does by
+    /// Whether its commands may run at this moment.
+    #[inline]
+    pub fn may_run(&self) -> bool {
+        self.is_ready() && self.stage.runs_commands() && self.has_read_enough()
+    }
+
+    /// Whether its commands wait for it to read replies, or reading has stopped, and nothing that the core does by
     /// itself will change that.
     pub fn is_held_back(&self) -> bool {
-        let waits_for_reader = match self.half_closed {
+        let waits_for_reader = match self.stage.is_half_closed() {
             true => self.output_bytes() > 0,
             false => self.waits_for_reader(),
         };
-        !self.gone && !self.close_after_replies && !self.runnable && (waits_for_reader || self.receive_paused)
-    }
-
-    /// Takes back the room that the client has got beyond the usual, which is so many bytes of `replies`.
-    pub fn take_usual_room(&mut self, replies: usize) {
-        (self.replies_room, self.input_room, self.has_more_room) = (replies, INPUT_KEPT, false);
+        self.stage.is_served() && !self.runnable && (waits_for_reader || self.flow.pace.is_paused())
     }
 
     /// Whether it has commands that wait until it has read some of its replies.
@@ -359,137 +293,97 @@ impl Connection {
         has_commands && !self.has_read_enough()
     }
 
-    /// Whether the client has more to send, and reads nothing meanwhile.
-    pub fn writes_before_reading(&self) -> bool {
-        self.receive_paused && !self.holdings.is_starved && self.waits_for_reader()
-    }
-
     /// Whether so few replies are unsent that its commands may run.
     #[inline]
     pub fn has_read_enough(&self) -> bool {
-        self.gone || self.output_bytes() < self.replies_room
+        self.flow.pace.may_run(self.output_bytes()) || self.stage.is_gone()
     }
 
     /// Whether its next command is at the connection.
     pub fn runs_here(&self) -> bool {
-        matches!(self.whereabouts, Whereabouts::Ready | Whereabouts::Resting(_))
+        matches!(self.whereabouts, Whereabouts::Ready | Whereabouts::Deferred(_))
     }
 
-    /// Whether it waits for something that another client or another node has to do.
-    pub fn waits_for_others(&self) -> bool {
-        matches!(
-            self.whereabouts,
-            Whereabouts::Blocked(_) | Whereabouts::Waiting(_) | Whereabouts::Stopped(_)
-        )
+    /// Whether it is given to the task that feeds replicas.
+    pub fn is_handed_over(&self) -> bool {
+        matches!(self.whereabouts, Whereabouts::HandedOver)
     }
 
     /// Whether the node may close it for the memory that it takes.
     pub fn may_be_evicted(&self) -> bool {
-        !self.session.no_evict && !self.gone && !self.leaves
+        !self.session.no_evict && !self.stage.is_gone() && !self.is_handed_over()
     }
 
-    /// Notes that so many bytes are reserved for the first of the commands that rest.
-    pub fn reserve_for_rest(&mut self, bytes: usize) {
-        if let Whereabouts::Resting(rest) = &mut self.whereabouts {
-            (rest.needs, self.session.reply_room) = (0, bytes);
-        }
-    }
-
-    /// Takes the commands that rest, if they may go on.
-    pub fn take_rest(&mut self) -> Option<OwnedBatch> {
+    /// Takes the deferred commands, if they may go on.
+    pub fn take_deferred(&mut self) -> Option<OwnedBatch> {
         let may_go_on = self.has_read_enough();
         match std::mem::take(&mut self.whereabouts) {
-            Whereabouts::Resting(rest) if rest.needs == 0 && may_go_on => return Some(rest.commands),
+            Whereabouts::Deferred(deferred) if deferred.needs == 0 && may_go_on => {
+                return Some(deferred.commands)
+            }
             other => self.whereabouts = other,
         }
         None
     }
 
-    /// Whether what it sends next makes a long command or a long transaction longer.
-    pub fn grows_input(&self) -> bool {
-        let is_receiving = match &self.big {
-            Some(big) => !big.asked,
-            None => self.is_ready() && !self.runnable && self.has_read_enough(),
-        };
-        is_receiving && !self.gone && !self.close_after_replies && self.input_memory() > INPUT_KEPT
-    }
-
-    /// Bytes of a big value that have not come, and that the shell was not asked for.
-    pub fn unasked_bytes(&self) -> usize {
-        self.big.as_ref().filter(|big| !big.asked).map_or(0, |big| big.whole - big.buffer.len())
-    }
-
-    /// Bytes of its commands that are not answered, with all of a big value that has begun, and of the keys that it watches.
+    /// Returns what it holds of the buffer budget. A big value counts as far as the shell was asked for it.
     #[inline]
-    pub fn input_memory(&self) -> usize {
-        let of_transaction = self.session.queue_capacity() + self.session.watched_memory();
-        self.query_bytes() + self.unasked_bytes() + of_transaction + self.holdings.departed
+    pub fn buffers(&self) -> Buffers {
+        let Connection { session, flow, .. } = self;
+        let arriving = self.big.as_ref().map_or(0, |big| big.asked.unwrap_or(big.buffer.len()));
+        let unparsed = self.input.len() + self.partial.received_big_bytes() + arriving;
+        let (made, sending) = (ReplyMemory::of(&self.out), self.sending());
+        // A command that waits for another client or another node may do so for ever.
+        let is_at_work = self.runs_here() || matches!(self.whereabouts, Whereabouts::Away);
+        let reserved = if is_at_work { session.reply_room } else { 0 };
+        Buffers {
+            input: unparsed + flow.departed + session.queued_memory() + session.watched_memory(),
+            replies: made.own + made.spare + sending.own + sending.spare + reserved,
+            shared: made.shared + sending.shared,
+            messages: self.unsent.bytes(),
+            is_input_backlog: flow.pace.has_input_backlog(),
+            is_reply_backlog: flow.pace.has_reply_backlog(),
+            has_popped: session.has_popped,
+            seat: self.may_be_evicted().then_some(session.seat),
+        }
     }
 
-    /// Bytes of its replies, with those that are reserved for the next one. Pushes that are kept by reference are not among them.
     #[inline]
-    pub fn reply_memory(&self) -> usize {
-        let reserved = if self.waits_for_others() { 0 } else { self.session.reply_room };
-        let in_flight = if self.in_flight > 0 { self.in_flight_capacity } else { 0 };
-        in_flight + self.out.memory() + spare_bytes(&self.out) + reserved
+    fn sending(&self) -> ReplyMemory {
+        match self.in_flight {
+            0 => ReplyMemory::default(),
+            _ => self.in_flight_memory,
+        }
     }
 
     /// Bytes of the replies that are made and not sent.
-    #[inline]
     pub fn made_memory(&self) -> usize {
-        self.out.memory() + if self.in_flight > 0 { self.in_flight_memory } else { 0 }
+        self.out.memory() + self.sending().own + self.sending().shared
     }
 
     /// Whether the shell is receiving a big value.
     pub fn receives_apart(&self) -> bool {
-        self.big.as_ref().is_some_and(|big| big.asked)
+        self.big.as_ref().is_some_and(|big| big.asked.is_some())
     }
 
-    /// Bytes received and not executed. A value that the shell receives counts whole: its buffer is that long from the start.
+    /// Bytes received and not executed. A big value counts whole, as in Redis: its buffer is that long from the start.
     pub fn query_bytes(&self) -> usize {
-        let arriving =
-            self.big.as_ref().map_or(0, |big| if big.asked { big.whole } else { big.buffer.len() });
-        self.input.len() + self.partial.received_big_bytes() + arriving
+        self.input.len() + self.partial.received_big_bytes() + self.big.as_ref().map_or(0, |big| big.whole)
     }
 
     /// Bytes that the client takes, about, as `maxmemory-clients` and CLIENT LIST count them.
     pub fn memory(&self) -> usize {
-        size_of::<Connection>() + self.query_bytes() + self.output_memory() + self.session.memory()
-    }
-
-    fn output_memory(&self) -> usize {
-        self.made_memory() + self.unsent.bytes()
-    }
-
-    /// Returns the part of [`Connection::memory`] that grows while replies wait.
-    pub fn buffers(&self) -> usize {
-        self.input.len() + self.output_memory()
-    }
-
-    /// Returns the part of [`Connection::memory`] that does not count for `maxmemory`.
-    pub fn excused_memory(&self, may_be_held: bool) -> usize {
-        let unjudged = if may_be_held { self.stall.unjudged(self.buffers()) } else { 0 };
-        self.memory_of_eviction().max(self.stall.excused(self.buffers())).max(unjudged)
-    }
-
-    /// Notes that a tick has told whether the replies that the shell has are held.
-    pub fn judge_buffers(&mut self) {
-        let are_new = self.in_flight == 0 && !self.out.is_empty();
-        self.stall.handle_judged(if are_new { self.input.len() } else { self.buffers() });
-    }
-
-    /// Returns the part of [`Connection::memory`] that news of evicted keys take, with the spare room of their buffers.
-    fn memory_of_eviction(&self) -> usize {
-        match self.of_eviction {
-            0 => 0,
-            bytes => self.output_memory().saturating_sub(self.output_bytes().saturating_sub(bytes)),
-        }
+        size_of::<Connection>()
+            + self.query_bytes()
+            + self.made_memory()
+            + self.unsent.bytes()
+            + self.session.memory()
     }
 
     /// Takes the replies that a batch has so far.
     pub fn take_replies(&mut self, batch: &mut Batch) {
         self.out.append(batch.reply.take_segments());
-        batch.room.claim = Default::default();
+        batch.flow.holding = Default::default();
         self.session.shown.add(std::mem::take(&mut batch.session.shown));
     }
 
@@ -505,17 +399,6 @@ impl Connection {
             true => std::mem::take(&mut self.session.shown),
             false => self.session.shown,
         }
-    }
-
-    /// Notes that the send in flight has ended.
-    pub fn end_send(&mut self) {
-        if self.of_eviction > 0 {
-            // Nobody knows which bytes were news of evicted keys, so these keep their part.
-            let before = self.output_bytes().max(1) as u128;
-            let left = (self.output_bytes() - self.in_flight) as u128;
-            self.of_eviction = (self.of_eviction as u128 * left / before) as usize;
-        }
-        self.last_sent = std::mem::take(&mut self.in_flight);
     }
 
     /// Bytes of replies and pushes not yet sent.

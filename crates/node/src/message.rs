@@ -8,16 +8,16 @@ use crate::control::HeldBy;
 use crate::core::cross_core::alone::Running;
 use crate::core::cross_core::mixed::Mixed;
 use crate::core::replication::own_keys::OwnKey;
-use crate::holdings::BatchRoom;
+use crate::flow::BatchFlow;
 use crate::migrate::Moving;
 use crate::parking::{Instruction, MovingSlices, Progress};
 use crate::presence::{Delay, Presence};
 use crate::relocation::{MoveMessage, Newcomer};
 use crate::share::Commands;
 use crate::waiters::{Ticket, WaitId, WaitedKey};
+use commands::budget::{self, Budget, NoRoom, SMALL};
 use commands::facts::MoveCheck;
 use commands::later::{Dumping, Restored, Restoring};
-use commands::passing::{self, NoRoom, Passing, SMALL};
 use commands::{Gathered, Session, Steps};
 use engine::{LentCore, Reading, SnapshotFormat};
 use keyspace::{FreeChain, LentSlot};
@@ -143,15 +143,15 @@ pub struct KeyWait {
     /// The command has been tried and waits. Otherwise it is about to be tried.
     pub is_parked: bool,
     /// The memory of its tickets, if they are many.
-    pub memory: Option<passing::Claim>,
+    pub memory: Option<budget::Claim>,
 }
 
 impl KeyWait {
     /// Claims the memory of the tickets. Fails if they are many, and there is no room.
-    pub fn claim_memory(&mut self, passing: &Arc<Passing>) -> Result<(), NoRoom> {
+    pub fn claim_memory(&mut self, budget: &Arc<Budget>) -> Result<(), NoRoom> {
         match self.keys.iter().map(|(_, key)| key.memory()).sum::<usize>() {
             ..=SMALL => Ok(()),
-            bytes => self.memory.get_or_insert_with(|| passing.claim()).resize(bytes),
+            bytes => self.memory.get_or_insert_with(|| budget.claim()).resize(bytes),
         }
     }
 }
@@ -225,8 +225,8 @@ pub struct Batch {
     pub next: usize,
     /// The replies so far.
     pub reply: Reply,
-    /// The memory of these.
-    pub room: BatchRoom,
+    /// Their part of the buffer budget.
+    pub flow: BatchFlow,
     /// The highest log number of what it wrote or read; numbers of this turn are filled in by the seal.
     pub highest: u64,
     /// Slots that its next command reads beyond those of its keys, once some of them were found elsewhere.

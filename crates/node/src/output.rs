@@ -14,16 +14,16 @@ pub enum Output {
     PauseReceive(ConnId),
     /// Receive again.
     ResumeReceive(ConnId),
-    /// Receive the rest of a big value straight into a buffer for `whole` bytes that begins with `received`.
+    /// Receive more of a big value straight into the buffer `received`, until that has `whole` bytes.
     ReceiveBig {
         /// Whose.
         conn: ConnId,
         /// The part that has come already.
         received: Vec<u8>,
-        /// Bytes of the whole.
+        /// How long the buffer is to become.
         whole: usize,
     },
-    /// Passing memory has become short, or is not any more. Meanwhile, receive little of each connection in a turn, and keep no
+    /// The buffer budget has become tight, or is not any more. Meanwhile, receive little of each connection in a turn, and keep no
     /// freed buffers.
     ShortOfMemory(bool),
     /// Take no new connections.

@@ -137,8 +137,9 @@ impl PlainClients {
 
     /// Notes the subscribers for which the successor will wait, and returns how many they are.
     pub fn announce(&mut self, connections: &Connections) -> usize {
-        let listens =
-            |it: &Connection| it.session.is_plain && it.session.is_subscribed() && !it.gone && !it.is_pinned;
+        let listens = |it: &Connection| {
+            it.session.is_plain && it.session.is_subscribed() && !it.stage.is_gone() && !it.is_pinned
+        };
         self.announced = connections.values().filter(|it| listens(it)).map(|it| it.id).collect();
         self.announced.len()
     }
@@ -153,8 +154,7 @@ impl PlainClients {
     ) -> Vec<(ConnId, Option<Account>)> {
         let mut leavers = Vec::new();
         for (conn, since_ms) in std::mem::take(&mut self.leaving) {
-            let Some(connection) = connections.get(&conn).filter(|it| !it.gone && !it.close_after_replies)
-            else {
+            let Some(connection) = connections.get(&conn).filter(|it| it.stage.is_served()) else {
                 continue;
             };
             let is_late =
@@ -188,8 +188,10 @@ impl PlainClients {
     pub fn poll_probe(&mut self, connections: &mut Connections) -> Option<Replies> {
         loop {
             let conn = self.probed.pop()?;
-            if let Some(link) = connections.get_mut(&conn).filter(|it| !it.gone && it.output_bytes() == 0) {
-                (link.in_flight, link.in_flight_memory) = (relay::frames::HEADER, 0);
+            if let Some(link) =
+                connections.get_mut(&conn).filter(|it| !it.stage.is_gone() && it.output_bytes() == 0)
+            {
+                (link.in_flight, link.in_flight_memory) = (relay::frames::HEADER, Default::default());
                 let (segments, shown) = (Vec::new().into(), Default::default());
                 return Some(Replies {
                     conn,
@@ -243,7 +245,7 @@ fn account_of(engine: &Engine, connection: &Connection) -> Option<Account> {
         input,
         listens,
         is_new,
-        has_ended: connection.half_closed,
+        has_ended: connection.stage.is_half_closed(),
     })
 }
 

@@ -11,7 +11,7 @@ use crate::connection::Connection;
 use crate::core::Core;
 use crate::message::ConnId;
 use crate::share::{Posted, Share, Task};
-use commands::passing::{Claim, Passing, Use, SMALL};
+use commands::budget::{Budget, Claim, Use, SMALL};
 use commands::subscribers::Push;
 use commands::Published;
 use cross_core::order::{Order, Stamp};
@@ -38,8 +38,6 @@ pub struct Pushes {
     /// The bytes of these, and their claim if they are many.
     waiting_bytes: usize,
     waiting_claim: Claim,
-    /// The most unsent bytes that a client of this core has had since the last tick.
-    backlog: usize,
     /// The ids of the clients whose commands have caused invalidations among these; 0 stands for commands of shares.
     invalidators: BTreeSet<u64>,
     /// Messages for the other nodes of the cluster, until the end of the turn.
@@ -81,7 +79,7 @@ impl Pushes {
     }
 
     /// Adds a push that a command of the client with the id `by` has made on the core with this number.
-    pub fn add(&mut self, core: u8, by: u64, push: Arc<Push>, passing: &Arc<Passing>) {
+    pub fn add(&mut self, core: u8, by: u64, push: Arc<Push>, budget: &Arc<Budget>) {
         let (here, cores) = (1 << core, push.to.cores());
         let is_at_once = push.is_invalidation() || cores == here && self.waiting.is_empty();
         if is_at_once && cores & here != 0 {
@@ -91,21 +89,9 @@ impl Pushes {
             self.invalidators.extend(push.is_invalidation().then_some(by));
             self.waiting_bytes += push.memory();
             if self.waiting_bytes > self.waiting_claim.bytes() + SMALL {
-                self.waiting_claim.hold(passing, Use::Posted, self.waiting_bytes);
+                self.waiting_claim.hold(budget, Use::Posted, self.waiting_bytes);
             }
             self.waiting.push(push);
-        }
-    }
-
-    /// Returns the most unsent bytes that a client of this core has had since the last tick.
-    pub fn backlog(&self) -> usize {
-        self.backlog
-    }
-
-    /// Sets that number, and tells the other cores.
-    pub fn set_backlog(&mut self, passing: &Passing, core: u8, bytes: usize) {
-        if std::mem::replace(&mut self.backlog, bytes) != bytes {
-            passing.set_backlog(core, bytes);
         }
     }
 
@@ -226,13 +212,13 @@ impl Unsent {
     }
 
     /// Adds one behind the others.
-    pub(crate) fn add(&mut self, push: &Arc<Push>, passing: &Arc<Passing>) {
+    pub(crate) fn add(&mut self, push: &Arc<Push>, budget: &Arc<Budget>) {
         self.bytes += push.notice.len();
         self.pushes.push_back(Arc::clone(push));
         // A few pushes often wait for a moment, behind the replies of their client.
         if self.bytes > SMALL {
-            push.count_as_unsent(passing);
-            self.claim.hold(passing, Use::Unsent, self.pushes.capacity() * size_of::<Arc<Push>>());
+            push.count_as_unsent(budget);
+            self.claim.hold(budget, Use::Replies, self.pushes.capacity() * size_of::<Arc<Push>>());
         }
     }
 

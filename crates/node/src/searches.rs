@@ -129,7 +129,7 @@ impl Searches {
     /// Another node has answered a query of this core, or will not.
     pub fn handle_part(&mut self, part: PartReply, engine: &Engine, homes: &Homes) {
         let ended = self.queries.count_answers(part.query, 1, |running| {
-            running.query.handle_reply(part.node, part.reply, &engine.facts().node.passing)
+            running.query.handle_reply(part.node, part.reply, &engine.facts().node.budget)
         });
         ended.into_iter().for_each(|running| self.end_wave(running, engine, homes));
     }
@@ -219,7 +219,7 @@ impl Searches {
     fn go_on(&mut self, mut next: Next, mut running: Running, engine: &Engine, homes: &Homes) {
         if next == Next::Step {
             let (node, begun) = (&engine.facts().node, engine.stopwatch.now());
-            next = running.query.step(&node.passing, engine.now().unix_ms(), node.scale.of(STEP));
+            next = running.query.step(&node.budget, engine.now().unix_ms(), node.scale.of(STEP));
             running.batch.session.spent_ns += engine.stopwatch.since(begun);
         }
         match next {

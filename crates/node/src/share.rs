@@ -6,7 +6,7 @@
 use crate::core::Found;
 use crate::message::ConnId;
 use cluster::Family;
-use commands::passing::Claim;
+use commands::budget::{Claim, Holding};
 use commands::subscribers::Push;
 use commands::tracking::Tracker;
 use commands::{Command, Session, Table};
@@ -68,7 +68,7 @@ pub struct Commands {
     /// Where each of them ends.
     pub ends: Vec<Mark>,
     /// The memory of the replies, if they are long.
-    pub claim: Claim,
+    pub holding: Holding,
     /// For each client whose last reads had no room: its number as a member, and the tag of the first of them. They have no replies.
     pub put_off: Vec<(u32, u32)>,
     /// Replies of commands that had to wait for their slot or key, by their index. In `reply` they have no bytes.
@@ -94,7 +94,7 @@ impl Commands {
         self.trackers.clear();
         self.late.clear();
         self.put_off.clear();
-        self.claim = Claim::default();
+        self.holding = Holding::default();
         self.splits.clear();
         self.slow.clear();
         (self.parts, self.highest, self.prefetched) = (0, 0, 0);

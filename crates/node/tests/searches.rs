@@ -88,13 +88,13 @@ fn a_cursor_follows_its_documents_while_cores_park_and_wake() {
         assert_eq!((keys.len(), command.as_str()), (1_200, "FT.CURSOR READ i 0 "));
         assert_eq!(std::collections::BTreeSet::from_iter(keys).len(), 1_200);
     }
-    assert_eq!(node.cores[0].facts().node.passing.counted(), 0);
+    assert_eq!(node.cores[0].facts().node.budget.balance().counted(), 0);
 
     reply(&mut node, 0, "FT.AGGREGATE i * WITHCURSOR COUNT 1");
-    assert!(node.cores[0].facts().node.passing.counted() > 0);
+    assert!(node.cores[0].facts().node.budget.balance().counted() > 0);
     assert_eq!(reply(&mut node, 0, "FT.DROPINDEX i"), "+OK ");
     node.play_ticks(1);
-    assert_eq!(node.cores[0].facts().node.passing.counted(), 0, "a cursor ends with its index");
+    assert_eq!(node.cores[0].facts().node.budget.balance().counted(), 0, "a cursor ends with its index");
 }
 
 #[test]

@@ -151,6 +151,12 @@ impl Reply {
         self.bytes.len() + self.splices.iter().map(Splice::memory).sum::<usize>()
     }
 
+    /// Returns the part of [`Reply::memory`] that values take which somebody else has, too.
+    #[inline]
+    pub fn shared_memory(&self) -> usize {
+        self.splices.iter().filter(|it| Arc::strong_count(&it.value) > 1).map(Splice::memory).sum()
+    }
+
     /// Returns how many of the bytes are in the reply's own buffer.
     #[inline]
     pub fn copied(&self) -> usize {

@@ -238,7 +238,7 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
     NodeFacts {
         starts_unable_to_save: false,
         memory: Default::default(),
-        passing: Arc::default(),
+        budget: Arc::default(),
         scripts: Default::default(),
         audience: Arc::default(),
         index_status: Arc::default(),

@@ -81,7 +81,7 @@ fn run(
     let mut facts = node_facts(&config, config_file.as_deref(), cores);
     let unwritable = data_directory::why_files_fail(&config);
     facts.starts_unable_to_save = unwritable.is_some() && !config.save().is_empty();
-    notes.extend(unwritable);
+    notes.extend(unwritable.into_iter().chain(config.warning_of_memory()));
     (facts.uses_epoll, facts.io_engine_reason) = (io.engine == Engine::Epoll, io.reason);
     facts.supervisor = supervisor.name();
     facts.core_ports = listening::core_ports(&config, facts.cores)?;

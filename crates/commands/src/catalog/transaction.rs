@@ -65,7 +65,7 @@ impl Transaction {
         }
         self.commands.push(args);
         let bytes = args.iter().map(|arg| arg.len() + ARGUMENT).sum::<usize>();
-        (self.bytes, self.longest) = (self.bytes + bytes, self.longest.max(bytes));
+        self.bytes += bytes;
         self.any = self.any.or(row.flags);
         self.lacking = self.lacking.or(Flags::ALL.without(row.flags));
         self.reaches |= row.reach.is_some();
@@ -157,7 +157,7 @@ fn watch(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let db = cx.session.db;
     let mut watched = cx.session.watched.take().unwrap_or_default();
     for at in 1..args.len() {
-        if watched.memory() as i64 > cx.facts.node.passing.most() {
+        if watched.memory() as i64 > cx.facts.node.budget.balance().most() {
             // An EXEC that is on its way must not run without its watches.
             cx.session.watched.insert(Box::default()).give_up();
             return Err(CommandError::transaction_too_long());

@@ -15,7 +15,9 @@ mod changes;
 mod take;
 
 use crate::error::CommandError;
-use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
+use crate::framework::table::{
+    at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Trait,
+};
 use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 use datatypes::collection::Large;
@@ -56,6 +58,7 @@ pub const TABLE: &[Command] = &[
     Command::new("blmove", blocking::blmove)
         .arity(6)
         .keys(MOVES)
+        .with_trait(Trait::MovesElement)
         .flags(&[WRITE, DENYOOM, BLOCKING])
         .acl(LIST),
     Command::new("blmpop", blocking::blmpop)
@@ -68,6 +71,7 @@ pub const TABLE: &[Command] = &[
     Command::new("brpoplpush", blocking::brpoplpush)
         .arity(4)
         .keys(MOVES)
+        .with_trait(Trait::MovesElement)
         .flags(&[WRITE, DENYOOM, BLOCKING])
         .acl(LIST),
     Command::new("lindex", lindex).arity(3).keys(READS).flags(&[READONLY]).acl(LIST),
@@ -77,6 +81,7 @@ pub const TABLE: &[Command] = &[
         .arity(5)
         .changing(changes::MOVES)
         .keys(MOVES)
+        .with_trait(Trait::MovesElement)
         .flags(&[WRITE, DENYOOM])
         .acl(LIST),
     Command::new("lmpop", take::lmpop).arity(-4).keys(TAKES_FROM_FIRST).flags(&[WRITE]).acl(LIST),
@@ -113,6 +118,7 @@ pub const TABLE: &[Command] = &[
         .arity(3)
         .changing(changes::MOVES_RIGHT_TO_LEFT)
         .keys(MOVES)
+        .with_trait(Trait::MovesElement)
         .flags(&[WRITE, DENYOOM])
         .acl(LIST),
     Command::new("rpush", rpush)

@@ -65,7 +65,7 @@ pub fn longest_reply(
     reply: &Reply,
     elements: usize,
 ) -> Result<usize, CommandError> {
-    let has_no_room = elements > facts.node.passing.most() as usize / SHORTEST_ELEMENT;
+    let has_no_room = elements > facts.node.budget.balance().most() as usize / SHORTEST_ELEMENT;
     match config.client_output_buffer_limit().normal.hard_bytes {
         0 if has_no_room && config.maxmemory() != 0 => Err(CommandError::reply_too_long()),
         0 => Ok(usize::MAX),

@@ -213,11 +213,13 @@ pub enum Trait {
     ShowsMemory,
     /// The command changes an index or an alias. Keys that it deletes are logged by commands of their own.
     DefinesIndex,
+    /// The command moves an element from one list to another, and so takes hardly any memory.
+    MovesElement,
 }
 
 /// A set of traits.
 #[derive(Clone, Copy)]
-pub(crate) struct Traits(u32);
+pub(crate) struct Traits(u64);
 
 impl Traits {
     pub const NONE: Traits = Traits(0);

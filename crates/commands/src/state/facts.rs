@@ -70,7 +70,7 @@ pub struct NodeFacts {
     /// The memory in which the keys of all cores lie.
     pub memory: keyspace::NodeMemory,
     /// The memory that requests take while they are under way.
-    pub passing: Arc<crate::state::passing::Passing>,
+    pub budget: Arc<crate::state::budget::Budget>,
     /// What each core has applied of the control plane's changes.
     pub applied: Arc<Applied>,
     /// What the cluster bus shows the cores.

@@ -62,6 +62,8 @@ pub struct Session {
     pub has_overrun: bool,
     /// The bytes that are reserved for the reply to the next command, which has waited for them.
     pub reply_room: usize,
+    /// Whether an unsent reply has data that its command may have removed, as that of LPOP does.
+    pub has_popped: bool,
     /// What the long replies of the transaction that runs have shown, if it has any.
     pub long_replies: Option<Box<LongReplies>>,
     /// The client's name (CLIENT SETNAME).
@@ -181,12 +183,6 @@ impl Session {
         self.watched.as_ref().map_or(0, |watched| watched.memory())
     }
 
-    /// Returns how many bytes the buffers of the commands since MULTI have.
-    #[inline]
-    pub fn queue_capacity(&self) -> usize {
-        self.transaction.as_ref().map_or(0, |transaction| transaction.commands.memory())
-    }
-
     /// Returns how many bytes the commands since MULTI take.
     #[inline]
     pub fn queued_memory(&self) -> usize {
@@ -235,6 +231,7 @@ impl Session {
             close: false,
             has_overrun: false,
             reply_room: 0,
+            has_popped: false,
             long_replies: None,
             name: None,
             lib_name: None,

@@ -12,9 +12,9 @@
 //! nothing after the confirmation: its session knows when it unsubscribed last
 //! ([`Session::unsubscribed_at`](crate::state::Session::unsubscribed_at)), and newer pushes than that are looked at closely.
 
+use crate::state::budget::{Budget, Claim, Use};
 use crate::state::core_ports::divide_move;
 use crate::state::event_topics;
-use crate::state::passing::{Claim, Passing, Use};
 use crate::state::tracking::{Caches, Tracker};
 use crate::state::Session;
 use cluster::{ClientKind, RoutingNode, SlotMove, SlotNotice};
@@ -182,10 +182,10 @@ impl Push {
     }
 
     /// Counts the push as unsent until it is dropped, once for all its receivers.
-    pub fn count_as_unsent(&self, passing: &Arc<Passing>) {
+    pub fn count_as_unsent(&self, budget: &Arc<Budget>) {
         self.unsent.0.get_or_init(|| {
             let mut claim = Claim::default();
-            claim.hold(passing, Use::Unsent, self.memory());
+            claim.hold(budget, Use::Replies, self.memory());
             claim
         });
     }

@@ -99,8 +99,6 @@ pub struct Transaction {
     pub(crate) commands: OwnedBatch,
     /// Bytes of the queued arguments.
     pub(crate) bytes: usize,
-    /// Bytes of the arguments of the longest command.
-    pub(crate) longest: usize,
     /// Whether a command was refused. EXEC will then do nothing.
     pub has_failed: bool,
     pub(crate) slots: Slots,
@@ -139,11 +137,6 @@ impl Transaction {
     /// Returns how many bytes of memory the queue uses, about.
     pub fn memory(&self) -> usize {
         self.bytes
-    }
-
-    /// Returns how many of these bytes the commands take beside the longest one.
-    pub fn memory_beside_longest(&self) -> usize {
-        self.bytes - self.longest
     }
 
     /// Returns a queued command.

@@ -3,8 +3,8 @@
 use super::{Caller, KeysAre, Request, Shut};
 use crate::shown::has_data;
 use crate::Engine;
+use commands::budget::Overdrawn;
 use commands::facts::{DiskFault, FailoverState};
-use commands::passing::Overdrawn;
 use commands::table::{Categories, Flags, Trait};
 use commands::{Command, CommandError, Run, Session};
 use replication::sync::Stage;
@@ -163,7 +163,9 @@ pub enum IndexGate {
 pub struct Gates {
     /// No memory is left for commands that need some.
     pub out_of_memory: bool,
-    /// Replies take more memory than there is room for: commands wait that may make long ones, and cannot wait afterwards.
+    /// So little memory is left that it depends on a command's size whether it is refused.
+    pub is_nearly_full: bool,
+    /// Replies have overdrawn the buffer budget: commands wait that may make long ones, and cannot wait afterwards.
     pub overdrawn: Overdrawn,
     /// What is written could not be kept on the disk: no writes.
     pub disk: Option<DiskFault>,
@@ -206,6 +208,7 @@ impl Gates {
     /// All are open.
     pub const OPEN: Gates = Gates {
         out_of_memory: false,
+        is_nearly_full: false,
         overdrawn: Overdrawn::No,
         disk: None,
         disk_stalls: false,
@@ -284,7 +287,13 @@ impl Engine {
             {
                 CommandError::only_in_subscribed_mode(row.name)
             }
-            Gate::Memory if gates.out_of_memory && flags.has(Flags::DENYOOM) => CommandError::OutOfMemory,
+            Gate::Memory
+                if (gates.out_of_memory || gates.is_nearly_full)
+                    && flags.has(Flags::DENYOOM)
+                    && self.lacks_memory(request) =>
+            {
+                CommandError::OutOfMemory
+            }
             Gate::Disk => match gates.disk {
                 // Sentinel learns from PING that this node cannot keep its data, and lets a replica take over.
                 Some(fault) if writes || row.has(Trait::ChecksHealth) && !session.in_script => {

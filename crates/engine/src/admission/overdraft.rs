@@ -1,4 +1,4 @@
-//! Which commands wait before they begin, while replies have overdrawn their room (`commands::passing`).
+//! Which commands wait before they begin, while replies have overdrawn the buffer budget (`commands::budget`).
 //!
 //! 1. Only a command whose reply cannot wait for room is concerned: a script, a write, or a read in a transaction that writes. So is the
 //!    read of a string, while replies keep many replaced strings alive.
@@ -8,7 +8,7 @@
 use super::{Caller, KeysAre, Request};
 use crate::long_replies::is_long_part;
 use crate::Engine;
-use commands::passing::Overdrawn;
+use commands::budget::{Overdrawn, MEDIUM};
 use commands::{Command, Run, RunsAt, Session};
 use resp::{Args, Mark, Reply};
 
@@ -22,7 +22,7 @@ impl Engine {
     fn may_overdraw(&self, row: &Command, at_once: bool) -> bool {
         row.makes_long_reply_once()
             || at_once && row.can_repeat()
-            || row.shows_strings() && self.facts.node.passing.has_orphans()
+            || row.shows_strings() && self.facts.node.budget.has_many_replaced()
     }
 
     /// Notes the kind of a command that has just run, if its reply is long. The reply begins at `mark`.
@@ -41,11 +41,11 @@ impl Engine {
         if is_long && is_sent && self.may_overdraw(row, session.in_exec && !self.reply_room.is_trying_whole())
         {
             let kind = self.kind_of(row, args);
-            node.passing.note_long(kind, bytes);
+            node.budget.long_kinds.add(kind);
             if row.reach.is_some()
                 || row.can_repeat() && bytes / 2 > self.memory_of_keys(session.db, row, args)
             {
-                node.passing.note_long(beyond_keys(kind), 0);
+                node.budget.long_kinds.add(beyond_keys(kind));
             }
         }
     }
@@ -62,11 +62,9 @@ impl Engine {
             (Caller::Client, _) => false,
             _ => return false,
         };
-        let (passing, overdrawn) = (&self.facts.node.passing, self.gates.overdrawn);
-        let is_known = |kind| passing.long_kinds().has(kind);
+        let is_known = |kind| self.facts.node.budget.long_kinds.has(kind);
         let is_suspect = |row: &Command, args: Args<'_>| {
-            self.may_overdraw(row, at_once)
-                && (overdrawn == Overdrawn::Far || is_known(self.kind_of(row, args)))
+            self.may_overdraw(row, at_once) && is_known(self.kind_of(row, args))
         };
         let mut has_suspect = false;
         request.for_each_command(session, |_, row, args| has_suspect |= is_suspect(row, args));
@@ -86,8 +84,8 @@ impl Engine {
                 _ => 0,
             });
         });
-        let has_reserve = overdrawn == Overdrawn::Room && passing.is_modest(bytes);
-        bytes > self.reply_room.short() && !has_reserve
+        let is_large = bytes > self.facts.node.scale.of(MEDIUM);
+        is_large || self.gates.overdrawn == Overdrawn::Medium && bytes > self.reply_room.short()
     }
 
     /// Returns the hash of a command's script or function, or else of its name.

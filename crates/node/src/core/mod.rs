@@ -14,9 +14,9 @@
 //!
 //! | folder | files | what they do |
 //! |---|---|---|
-//! | | `step.rs`, `wait.rs`, `pending.rs` | one command, from its plan to the engine; batches that cannot go on; all that may be under way |
+//! | | `step.rs`, `wait.rs`, `flow.rs`, `pending.rs` | one command, from its plan to the engine; batches that cannot go on; flow control; all that may be under way |
 //! | | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs`, `searches.rs` | commands that take many turns (R13) |
-//! | `clients` | `input.rs`, `back_pressure.rs`, `half_closed.rs`, `relocate.rs`, `listing.rs`, `access.rs` | connections, from bytes to commands |
+//! | `clients` | `input.rs`, `half_closed.rs`, `relocate.rs`, `listing.rs`, `access.rs` | connections, from bytes to commands |
 //! | | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
 //! | | `inquiry.rs`, `plain.rs` | what the admin port asks; clients of a plain port, which follow the primary |
 //! | `cross_core` | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
@@ -24,14 +24,14 @@
 //! | | `parking.rs` | slices that move when cores park and wake (R15) |
 //! | `replication` | `roles.rs`, `write_pause.rs`, `promotion.rs`, `errand.rs`, `short_errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
 //! | | `lost_slots.rs` | keys of slots that another node has taken over |
-//! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `indexes.rs`, `client_memory.rs` | expiry, eviction, defragmentation, timeouts |
-//! | | `room.rs`, `hoarders.rs` | clients that wait for passing memory, and clients that hold it |
+//! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `indexes.rs` | expiry, eviction, defragmentation, timeouts |
 //!
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
 //! 2. After a lock is released, everybody it made ready runs before any other command of this core.
 
 pub(crate) mod clients;
 pub(crate) mod cross_core;
+mod flow;
 mod huge;
 mod jobs;
 mod memory;
@@ -43,15 +43,18 @@ mod searches;
 mod step;
 mod wait;
 
-use self::clients::{back_pressure, hearing, input, inquiry, listing};
+use self::clients::{hearing, input, inquiry, listing};
 use self::cross_core::{divide, order};
-use self::memory::{background, client_memory, evict, indexes, room, waste};
+use self::memory::{background, evict, indexes, waste};
 use self::replication::{errand, loading, roles};
 use crate::blocked::Blocked;
 use crate::busy::Busy;
 use crate::cluster_cache::ClusterCache;
-use crate::connection::{spare_bytes, Connection};
+use crate::connection::Connection;
 use crate::control::{FromControl, ToAdmin, ToCluster, ToControl, ToReplication};
+use crate::flow::limit::ClientLimit;
+pub use crate::flow::limit::ClientMemory;
+use crate::flow::{FlowControl, ReplyMemory};
 use crate::loans::Loans;
 use crate::locks::{Admits, Locks, Ready, Waiter};
 use crate::message::{Batch, ConnId, Message};
@@ -67,12 +70,12 @@ use crate::relocation::Relocation;
 use crate::reports::Reports;
 use crate::searches::Searches;
 use crate::spare::SpareBuffers;
+use crate::stage::Stage;
 use crate::tours::Tours;
 use crate::wait::{Event, Parked, Queue};
 use crate::waiters::Waiters;
 use ::replication::log::Sealed;
 pub use background::TICK_MS;
-pub use client_memory::ClientMemory;
 use commands::facts::{CoreFacts, NodeFacts, PersistenceFacts, PrimaryFacts, ReplicationFacts};
 use commands::statistics::Totals;
 use commands::subscribers::Seat;
@@ -158,7 +161,6 @@ pub struct Core {
     spare: SpareBuffers,
     /// Connections that began a big value in this turn.
     receiving_big: Vec<ConnId>,
-    held: back_pressure::Held,
     pushes: Pushes,
     /// The clients that wait for keys of this core.
     waiters: Waiters,
@@ -171,8 +173,8 @@ pub struct Core {
     eviction: evict::Eviction,
     waste: waste::Waste,
     unfreed: indexes::Unfreed,
-    clients: client_memory::ClientLimit,
-    room: room::RoomQueue,
+    clients: ClientLimit,
+    flow: FlowControl,
     /// [`Core::is_calm`], as found before the commands that run now.
     calm: bool,
     roles: roles::Roles,
@@ -256,7 +258,6 @@ impl Core {
             plain: PlainClients::default(),
             spare: SpareBuffers::default(),
             receiving_big: Vec::new(),
-            held: back_pressure::Held::default(),
             pushes: Pushes::default(),
             waiters: Waiters::default(),
             blocked: Blocked::default(),
@@ -267,8 +268,8 @@ impl Core {
             eviction: evict::Eviction::default(),
             waste: waste::Waste::default(),
             unfreed: indexes::Unfreed::default(),
-            clients: client_memory::ClientLimit::default(),
-            room: room::RoomQueue::default(),
+            clients: ClientLimit::default(),
+            flow: FlowControl::default(),
             calm: false,
             roles: roles::Roles::default(),
             reports: Reports::new(setup.core, setup.cores),
@@ -370,13 +371,15 @@ impl Core {
             self.run_ready();
         }
         self.look_at_memory();
-        self.look_at_clients();
         self.look_at_log();
         if self.look_at_indexes() {
             self.run_ready();
         }
-        self.look_at_held();
-        self.look_at_room();
+        self.look_at_flow();
+        if self.flow.poll_opened() {
+            self.wake(Event::GateOpened);
+            self.run_ready();
+        }
         if self.plain.awaits_listeners() {
             self.look_for_listeners();
         }
@@ -417,7 +420,7 @@ impl Core {
             self.engine.totals_mut().connections -= 1;
             self.engine.totals_mut().rejected_connections += 1;
             error.write(&mut connection.out);
-            connection.close_after_replies = true;
+            connection.stage.close_after_replies();
             self.note_replies(&mut connection);
         }
         self.client_ids.add(&connection, &self.connections);
@@ -429,8 +432,7 @@ impl Core {
     /// The connection broke. What was read is still executed, and replies are dropped.
     pub fn handle_closed(&mut self, conn: ConnId) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
-        connection.runs_on |= !connection.gone;
-        connection.gone = true;
+        connection.stage.handle_lost();
         self.drop_replies(&mut connection);
         if let Some(big) = connection.big.take() {
             drop(big);
@@ -453,7 +455,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         self.engine.totals_mut().net_output += connection.in_flight as u64;
         self.engine.totals_mut().writes += 1;
-        connection.end_send();
+        connection.last_sent = std::mem::take(&mut connection.in_flight);
         connection.last_us = self.engine.now().unix_us;
         if !connection.input.is_empty() {
             self.make_runnable(&mut connection);
@@ -539,7 +541,7 @@ impl Core {
                 self.trim_caches();
                 self.review_eviction();
                 self.look_at_limit();
-                self.review_room();
+                self.flow.review(&mut self.engine);
                 self.tell(ToAdmin::ConfigApplied(number));
             }
             FromControl::Routing(map) => {
@@ -588,6 +590,26 @@ impl Core {
         self.run_ready();
     }
 
+    /// When the core wants a turn at the latest, unix milliseconds: for flow control, to run what may go on, or because the first
+    /// wait for a key is over.
+    pub fn next_wait_ms(&self) -> Option<u64> {
+        let now_ms = self.engine.now().unix_ms();
+        if !self.runnable.is_empty() || self.engine.gates().turn_is_full {
+            return Some(now_ms);
+        }
+        [
+            // A core that applies a change wakes no other.
+            self.parked.has(Queue::Report).then_some(now_ms + 1),
+            self.next_move_ms().map(|ms| now_ms + ms),
+            self.blocked.first_deadline(),
+            self.flow.next_look_ms(&self.engine),
+            self.plain.next_look_ms(self.engine.now()),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
     /// Connections whose input was longer than their share of the last turn. Whether there are more.
     pub fn run_runnable(&mut self) -> bool {
         if self.is_parking_due() {
@@ -626,7 +648,8 @@ impl Core {
     /// leave (rule R1).
     pub fn seal_as(&mut self, number: Option<u64>) {
         self.ask_for_big_values();
-        self.look_at_clients();
+        self.close_victims();
+        self.outputs.extend(self.flow.poll_output());
         self.publish();
         self.relocation.show(self.connections.len());
         self.pass_on_requests();
@@ -698,22 +721,22 @@ impl Core {
             let Some(connection) = self.connections.get_mut(&conn) else { continue };
             connection.has_replies = false;
             if connection.in_flight > 0
-                || connection.gone
+                || connection.stage.is_gone()
                 || connection.out.is_empty()
                 || self.unshared.holds(connection)
             {
                 continue;
             }
             connection.in_flight = connection.out.len();
-            connection.in_flight_memory = connection.out.memory();
-            connection.in_flight_capacity = connection.in_flight_memory + spare_bytes(&connection.out);
-            let ends = connection.close_after_replies
-                || connection.half_closed
-                || connection.leaves
+            connection.in_flight_memory = ReplyMemory::of(&connection.out);
+            let ends = connection.stage != Stage::Open
+                || connection.is_handed_over()
                 || connection.placement.is_leaving();
             let has_more = !connection.input.is_empty() || !connection.unsent.is_empty();
-            let is_awaited =
-                ends || has_more || !connection.holdings.is_empty() || connection.waits_for_reader();
+            let is_awaited = ends
+                || has_more
+                || connection.flow.holding.buffers().is_some()
+                || connection.waits_for_reader();
             let shown = connection.take_shown();
             let (segments, is_relayed) = (connection.out.take_segments(), connection.session.is_relayed);
             let begins_relay = is_relayed && std::mem::take(&mut connection.session.begins_relay);
@@ -823,7 +846,7 @@ impl Core {
     }
 
     fn note_replies(&mut self, connection: &mut Connection) {
-        if connection.gone {
+        if connection.stage.is_gone() {
             let (replies, _) = connection.out.take_segments().into_parts();
             self.let_go(replies);
         } else if connection.in_flight > 0 {
@@ -836,40 +859,42 @@ impl Core {
 
     /// Puts a connection back into the table, or ends it.
     fn put_back(&mut self, mut connection: Box<Connection>) {
-        self.discount_client(&mut connection);
+        self.clients.discount(&mut connection);
         if !self.relocation.is_placed(connection.placement) {
             let Some(staying) = self.relocate(connection) else { return };
             connection = staying;
         }
-        if connection.half_closed {
+        if connection.stage.is_half_closed() {
             self.advance_half_closed(&mut connection);
         }
-        if connection.gone {
+        if connection.stage.is_gone() {
             self.end_wait_of_gone(&mut connection);
-        } else if connection.leaves && connection.output_bytes() == 0 {
+        } else if connection.is_handed_over() && connection.output_bytes() == 0 {
             let received = std::mem::take(&mut connection.input);
             self.outputs.push_back(Output::HandOver { conn: connection.id, received: received.into_vec() });
             return;
         }
         let finished = connection.is_ready() && !connection.runnable;
-        if connection.gone && finished {
+        if connection.stage.is_gone() && finished {
             return self.forget(&connection);
         }
-        if connection.close_after_replies && finished && !connection.gone && connection.output_bytes() == 0 {
+        if connection.stage.is_closing() && finished && connection.output_bytes() == 0 {
             self.outputs.push_back(Output::Close(connection.id));
             return self.forget(&connection);
         }
         self.refill(&mut connection);
-        self.settle_holdings(&mut connection);
-        self.balance_receiving(&mut connection);
-        if connection.gone && connection.is_ready() && !connection.runnable {
+        let verdict = self.flow.settle(&mut connection, &mut self.engine);
+        self.follow_verdict(&mut connection, verdict);
+        let verdict = self.flow.balance(&mut connection, &self.engine, &mut self.outputs);
+        self.follow_verdict(&mut connection, verdict);
+        if connection.stage.is_gone() && connection.is_ready() && !connection.runnable {
             return self.forget(&connection);
         }
-        let is_last = connection.close_after_replies && finished && connection.unsent.is_empty();
+        let is_last = connection.stage.is_closing() && finished && connection.unsent.is_empty();
         if is_last && connection.in_flight == 0 {
             self.outputs.push_back(Output::EndWithSend(connection.id));
         }
-        if connection.gone || connection.half_closed {
+        if connection.stage.has_left() {
             connection.presence.leave(connection.is_listed());
             self.count_lingering(&mut connection);
         }

@@ -17,6 +17,8 @@ use slot::Slot;
 
 /// Bytes of a transaction beyond which nothing more is queued, whatever `client-query-buffer-limit` says.
 const MOST_QUEUED: usize = 512 << 20;
+/// The reply of a write has data, and is no mere status or count, if it is longer than this.
+const NO_DATA: usize = 64;
 
 /// What has become of a batch's next command.
 #[derive(Debug)]
@@ -212,7 +214,10 @@ impl Core {
         input: Input,
     ) -> Outcome {
         let is_script = matches!(input, Input::Script(_));
+        let (changes, before) = (self.changes(), reply.len());
         let outcome = self.engine.run(session, reply, args, found, how, input);
+        session.has_popped |=
+            self.changes() != changes && (reply.len() > before + NO_DATA || session.in_exec);
         if is_script {
             self.log_of_scripts();
         }
@@ -239,9 +244,7 @@ impl Core {
     fn queue(&mut self, session: &mut Session, reply: &mut Reply, args: Args<'_>, found: &Found) {
         let (_, row) = found.row.expect("a planned command has a row");
         let transaction = session.transaction.as_mut().expect("it is in one");
-        let has_no_room =
-            transaction.memory_beside_longest() as i64 > self.engine.facts().node.passing.most();
-        if has_no_room || transaction.memory() > self.engine.settings().limits.max_query.min(MOST_QUEUED) {
+        if transaction.memory() > self.engine.settings().limits.max_query.min(MOST_QUEUED) {
             **transaction = Transaction::default();
             return self.engine.refuse(session, reply, found.row, &CommandError::transaction_too_long());
         }
@@ -272,7 +275,7 @@ impl Core {
     /// Runs the next command of a batch, with the result of its earlier steps and at the time of its transaction.
     fn run_next(&mut self, batch: &mut Batch, found: &Found, holding: Holding<'_>) -> Outcome {
         let at_once = batch.atomic || batch.session.in_exec;
-        let may_wait_for_room = batch.may_rest();
+        let may_wait_for_room = batch.may_defer();
         let mut how = How { at_once, is_shown: batch.wait.is_some(), may_wait_for_room, ..How::default() };
         let mut input = match needs_core_state(&batch.session, found) {
             true => Input::Script(self.state_for_script(holding)),
@@ -310,7 +313,7 @@ impl Core {
         if let Some(wait) = batch.wait.take() {
             self.leave_queues(batch.conn, &wait);
         }
-        self.count_replies(batch);
+        self.flow.count_batch(batch, &mut self.engine);
     }
 
     /// Notes in a batch what has become of its next command, which has just run.
@@ -323,7 +326,7 @@ impl Core {
             Outcome::Later(later) => match *later {
                 Later::Key(wait) => self.take_tickets(batch, wait),
                 Later::Steps(steps) => batch.work = Some(Box::new(Work::Begin(steps))),
-                Later::Room(bytes) => batch.room.rests = Some(bytes),
+                Later::Room(bytes) => batch.flow.defers = Some(bytes),
             },
             Outcome::Script(why) => self.script_has_stopped(batch, why),
             Outcome::PlanAgain => {}

@@ -22,7 +22,8 @@
 pub mod missed_pushes;
 pub mod slot_notices;
 
-use crate::connection::{Connection, Whereabouts, INPUT_KEPT};
+use crate::connection::{Connection, Whereabouts};
+use crate::flow::INPUT_KEPT;
 use crate::message::ConnId;
 use commands::facts::{ClientCores, ClientFlags};
 use commands::subscribers::Seat;
@@ -271,7 +272,10 @@ impl Relocation {
     /// belongs elsewhere and can leave.
     pub(crate) fn handle_event(&mut self, connection: &mut Connection, now_ms: u64) {
         let (conn, is_parked) = (connection.id, self.is_parked());
-        match is_parked && !connection.gone && matches!(connection.whereabouts, Whereabouts::Blocked(_)) {
+        match is_parked
+            && !connection.stage.is_gone()
+            && matches!(connection.whereabouts, Whereabouts::Blocked(_))
+        {
             true => self.blocked.insert(conn),
             false => self.blocked.remove(&conn),
         };
@@ -431,7 +435,7 @@ fn can_leave(connection: &Connection) -> bool {
 /// Returns whether another core could serve a connection.
 fn is_movable(connection: &Connection) -> bool {
     let session = &connection.session;
-    let is_open = !connection.gone && !connection.half_closed && !connection.close_after_replies;
+    let is_open = connection.stage == crate::stage::Stage::Open;
     let has_many_subscriptions = session
         .subscriptions
         .as_ref()

@@ -206,7 +206,7 @@ impl App {
         let elsewhere = account.exchange(ledger, core.id(), used, core.merit_of_victims());
         core.set_elsewhere(elsewhere);
         core.set_clients_elsewhere(account.exchange_clients(ledger, core.id(), clients));
-        used + elsewhere.used + core.facts().node.passing.counted()
+        used + elsewhere.used + core.facts().node.budget.balance().counted()
     }
 
     /// Returns the cores that may not have read all that clients have sent to them, one bit each.

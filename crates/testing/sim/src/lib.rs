@@ -25,7 +25,7 @@ mod queues;
 mod shipping;
 pub mod world;
 
-pub use world::{run, run_with_little_room, run_with_long_hold, Failure};
+pub use world::{run, run_with_long_hold, run_with_tight_budget, Failure};
 
 /// Runs the workloads of one node for a seed, on cores that park and wake all the time.
 pub fn run_with_parking(seed: u64) -> Result<(), Failure> {
@@ -34,7 +34,7 @@ pub fn run_with_parking(seed: u64) -> Result<(), Failure> {
         0 => crowd::run(parking),
         1 | 4 => listeners::run(parking),
         2 => run_with_long_hold(parking),
-        3 => run_with_little_room(parking),
+        3 => run_with_tight_budget(parking),
         _ => Ok(()),
     });
     result.map_err(|failure| Failure { seed, ..failure })

@@ -166,7 +166,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             36 => fleet::run_cache(seed).map(drop),
             37..=46 => fleet::run_search(seed).map(drop),
             47..=79 => sim::run_with_long_hold(seed),
-            80..=99 => sim::run_with_little_room(seed),
+            80..=99 => sim::run_with_tight_budget(seed),
             _ => Ok(()),
         }),
         Part::Parking => sim::run_with_parking(seed),

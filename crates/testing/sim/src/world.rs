@@ -9,10 +9,10 @@
 
 mod hold;
 mod inquiries;
-mod little_room;
 mod long_hold;
 mod parking;
 pub(crate) mod replay;
+mod tight_budget;
 mod workload;
 
 use crate::client::{encode_op, Client};
@@ -32,9 +32,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-pub use little_room::run_with_little_room;
 pub use long_hold::run_with_long_hold;
 pub use parking::PARKING;
+pub use tight_budget::run_with_tight_budget;
 
 /// A run that needs more steps than this is stuck.
 const STEPS: u64 = 20_000;
@@ -174,7 +174,7 @@ impl World {
         World::like(&NodeFacts::default(), seed, op)
     }
 
-    /// Does the same for a node that has the scale and the passing memory of `model`.
+    /// Does the same for a node that has the scale and the buffer memory of `model`.
     fn like(model: &NodeFacts, seed: u64, op: fn(&mut World) -> Op) -> World {
         let mut random = Random::new(seed);
         let count = 1 + random.below(4) as usize;
@@ -204,7 +204,7 @@ impl World {
                 cores: count as u8,
                 memory: memory.clone(),
                 client_cores: Arc::clone(&client_cores),
-                passing: Arc::clone(&model.passing),
+                budget: Arc::clone(&model.budget),
                 scale: model.scale,
                 ..NodeFacts::default()
             })

@@ -50,7 +50,7 @@ in_chunks!(
 
 #[test]
 fn commands_that_wait_for_room_keep_their_order() {
-    run_all(0..1000, sim::run_with_little_room);
+    run_all(0..1000, sim::run_with_tight_budget);
 }
 
 #[test]
@@ -338,7 +338,7 @@ in_chunks!(
 );
 
 /// An empty primary waits for a replica with a slow disk. A primary wakes during a slow election, or before a frozen replica that has
-/// declared it failed. A replaced primary starts while all other nodes are down.
+/// declared it failed. A replaced primary starts while all other nodes are down. A primary stands still while its replica's disk is full.
 #[test]
 fn a_late_election_erases_nothing() {
     for (seed, second) in [
@@ -346,6 +346,8 @@ fn a_late_election_erases_nothing() {
         (29, "SlowFsyncs of Replica"),
         (204, "Pause of Replica"),
         (25, "Crash of All"),
+        (179, "7.100 s Pause of Replica"),
+        (180, "12.000 s Pause of Replica"),
     ] {
         let pairs = run_all([seed], Pairs::of).remove(0);
         let numbers = pairs.ending_with(second).map(|number| number as u64);

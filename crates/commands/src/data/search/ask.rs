@@ -93,7 +93,7 @@ fn read_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
         let (node, now_ms, count) = (&visit.facts.node, visit.now.unix_ms(), count_of(args)?);
         let (id, cursor) = take_cursor(node, visit.session, index, args, now_ms)?;
         if !has_all_slots(visit.facts.routing.as_deref()) && !cursor.reading.answer.has_at_hand(count) {
-            node.cursors.keep((id, false), cursor, &node.passing, now_ms)?;
+            node.cursors.keep((id, false), cursor, &node.budget, now_ms)?;
             return Err(CommandError::query_needs_other_shards());
         }
         Ok(next_batch((id, cursor), count, index, visit.config, visit.session, now_ms))
@@ -113,9 +113,9 @@ fn run_here(
     let mut query =
         catalog.find(name).ok_or_else(CommandError::unknown_index).and_then(|index| make(visit, index));
     if let Ok(query) = &mut query {
-        let (indexes, passing, keyspace) =
-            (&mut visit.facts.indexes, &visit.facts.node.passing, &mut *visit.keyspace);
-        let step = Step { indexes, keyspace, routing: None, passing, now_ms, deleted: &mut |_| () };
+        let (indexes, budget, keyspace) =
+            (&mut visit.facts.indexes, &visit.facts.node.budget, &mut *visit.keyspace);
+        let step = Step { indexes, keyspace, routing: None, budget, now_ms, deleted: &mut |_| () };
         query.run_at_once(step, visit.passed_ms);
     }
     gathered.query = Some(query);
@@ -155,7 +155,7 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
     let id = cursor.unwrap_or_else(|| ((cx.random)() >> 12) + 1);
     reply.integer(id as i64);
     let kept = Cursor { reading, index: index.id, user: cx.session.user, idle_ms };
-    let kept = node.cursors.keep((id, cursor.is_none()), kept, &node.passing, cx.now.unix_ms());
+    let kept = node.cursors.keep((id, cursor.is_none()), kept, &node.budget, cx.now.unix_ms());
     kept.inspect_err(|_| reply.truncate(before))
 }
 

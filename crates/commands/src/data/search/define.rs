@@ -260,9 +260,9 @@ fn drop_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
             effects.dirty += 1;
             effects.log(&[b"UNLINK", key]);
         };
-        let (indexes, passing) = (&mut facts.indexes, &facts.node.passing);
+        let (indexes, budget) = (&mut facts.indexes, &facts.node.budget);
         query.run_at_once(
-            Step { indexes, keyspace, routing: None, passing, now_ms: now.unix_ms(), deleted },
+            Step { indexes, keyspace, routing: None, budget, now_ms: now.unix_ms(), deleted },
             &|| 0,
         );
         visit.logs = true;

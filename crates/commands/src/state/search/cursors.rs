@@ -5,7 +5,7 @@
 use super::query::Reading;
 use super::Definitions;
 use crate::error::CommandError;
-use crate::state::passing::Passing;
+use crate::state::budget::Budget;
 use acl::UserId;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -55,14 +55,14 @@ impl Cursors {
     }
 
     /// Ends the largest cursors while they take more than the keys leave them. They were opened when more was free.
-    pub fn make_room_for_keys(&self, passing: &Passing) {
+    pub fn make_room_for_keys(&self, budget: &Budget) {
         let held = || self.bytes.load(Relaxed) as i64;
-        let allowance = passing.allowance();
+        let allowance = budget.balance().allowance();
         // Eviction keeps the keys just below what the cursors leave, so this has to begin a little earlier.
         if held() <= allowance - allowance / 16 {
             return;
         }
-        while held() > passing.share().max(allowance / 2) {
+        while held() > budget.balance().share().max(allowance / 2) {
             let mut all = self.lock();
             let largest = all.iter().max_by_key(|(id, kept)| (kept.bytes, **id)).map(|(id, _)| *id);
             let Some(ended) = largest.and_then(|id| all.remove(&id)) else { return };
@@ -76,17 +76,20 @@ impl Cursors {
         &self,
         (id, is_new): (u64, bool),
         mut cursor: Cursor,
-        passing: &Arc<Passing>,
+        budget: &Arc<Budget>,
         now_ms: u64,
     ) -> Result<(), CommandError> {
         let bytes = size_of::<Kept>() + cursor.reading.memory();
-        cursor.reading.held.keep(passing, bytes)?;
+        cursor.reading.held.keep(budget, bytes)?;
         let mut all = self.lock();
         if is_new && (all.len() >= MOST || self.bytes.load(Relaxed) + bytes > MOST_BYTES) {
             return Err(CommandError::too_many_cursors());
         }
         // Cursors may rest for minutes. Unless there is only one, they leave half of the room to running queries and to new keys.
-        if is_new && !all.is_empty() && (self.bytes.load(Relaxed) + bytes) as i64 > passing.allowance() / 2 {
+        if is_new
+            && !all.is_empty()
+            && (self.bytes.load(Relaxed) + bytes) as i64 > budget.balance().allowance() / 2
+        {
             return Err(search::Error::no_room().into());
         }
         self.bytes.fetch_add(bytes, Relaxed);

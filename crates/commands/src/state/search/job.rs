@@ -7,7 +7,7 @@ use super::indexes::{Indexes, Keys};
 use super::query::{Ask, Task, Told};
 use super::scope::{Gaps, Sight};
 use crate::error::CommandError;
-use crate::state::passing::Passing;
+use crate::state::budget::Budget;
 use cluster::RoutingMap;
 use keyspace::Keyspace;
 use search::{Corpus, Run, Statistics};
@@ -26,7 +26,7 @@ pub struct Step<'a> {
     /// The routing map of a cluster.
     pub routing: Option<&'a RoutingMap>,
     /// The owner of the memory that queries hold.
-    pub passing: &'a Arc<Passing>,
+    pub budget: &'a Arc<Budget>,
     /// The time, in unix milliseconds.
     pub now_ms: u64,
     /// Gets the keys that are deleted.
@@ -226,12 +226,12 @@ impl Job {
         let local = |slice| indexes.get(slice, self.ask.index).expect("a job moves with its slices");
         if let Work::Run(run) = &mut self.work {
             let documents = &Keys { keyspace: step.keyspace, now_ms, sight };
-            let has_room = &|bytes| Held::default().fit(step.passing, bytes).is_ok();
+            let has_room = &|bytes| Held::default().fit(step.budget, bytes).is_ok();
             let slices = step.keyspace.setup().cores;
             let corpus =
                 Corpus { index_of: &|slice| &local(slice).index, slices, documents, now_ms, has_room };
             run.step(&corpus, &mut self.left, budget)?;
-            return self.held.fit(step.passing, run.memory());
+            return self.held.fit(step.budget, run.memory());
         }
         while let Some(slice) = ones(self.left).next().filter(|_| budget > 0) {
             let index = &local(slice).index;

@@ -18,7 +18,7 @@ use super::scope::{Gaps, Scope};
 use super::waves::{After, Owners, Waves};
 use super::{part, Defined, Definitions};
 use crate::error::CommandError;
-use crate::state::passing::Passing;
+use crate::state::budget::Budget;
 use cluster::{NodeId, RoutingMap};
 use resp::{Args, Response};
 use search::{Answer, Figures, Need, Part, Request, Round, Statistics};
@@ -139,7 +139,7 @@ pub(crate) struct Encoding {
 
 impl Encoding {
     /// Returns whether all parts are encoded.
-    fn step(&mut self, passing: &Arc<Passing>, budget: usize) -> Result<bool, CommandError> {
+    fn step(&mut self, buffers: &Arc<Budget>, budget: usize) -> Result<bool, CommandError> {
         let share = budget.div_ceil(self.parts.len().max(1));
         while self.parts.last_mut().is_some_and(|part| part.encode_some(&mut self.begun, share)) {
             self.parts.pop();
@@ -149,7 +149,7 @@ impl Encoding {
         if encoded > part::MOST_BYTES {
             return Err(CommandError::part_too_large());
         }
-        self.held.fit(passing, encoded + self.parts.iter().map(Part::memory).sum::<usize>())?;
+        self.held.fit(buffers, encoded + self.parts.iter().map(Part::memory).sum::<usize>())?;
         Ok(self.parts.is_empty())
     }
 }
@@ -271,7 +271,7 @@ impl Query {
     }
 
     /// Takes the reply of another node, or the reason why there is none.
-    pub fn handle_reply(&mut self, node: NodeId, reply: Result<Response, String>, passing: &Arc<Passing>) {
+    pub fn handle_reply(&mut self, node: NodeId, reply: Result<Response, String>, buffers: &Arc<Budget>) {
         let (_, waves) = self.waves.as_mut().expect("it has asked that node");
         let lasts =
             |error: &str| ["ERR ", "NOPERM ", "NOAUTH ", "WRONGPASS "].iter().any(|it| error.starts_with(it));
@@ -293,7 +293,7 @@ impl Query {
         };
         for one in &mut told {
             let Told::Parts(parts, held) = one else { continue };
-            if let Err(error) = held.fit(passing, parts.iter().map(Part::memory).sum()) {
+            if let Err(error) = held.fit(buffers, parts.iter().map(Part::memory).sum()) {
                 *one = Told::Failed(error);
             }
         }
@@ -318,13 +318,13 @@ impl Query {
     }
 
     /// Does a step of about this budget with the parts that the last round has given.
-    pub fn step(&mut self, passing: &Arc<Passing>, now_ms: u64, budget: usize) -> Next {
+    pub fn step(&mut self, buffers: &Arc<Budget>, now_ms: u64, budget: usize) -> Next {
         if matches!(self.told[..], [Told::Failed(_)]) {
             return self.free_some(budget);
         }
         let next = match self.ask.is_over(now_ms) {
             true => Err(CommandError::query_timeout()),
-            false => self.work_some(passing, budget),
+            false => self.work_some(buffers, budget),
         };
         next.unwrap_or_else(|error| self.fail(error))
     }
@@ -353,20 +353,20 @@ impl Query {
         Next::Reply
     }
 
-    fn work_some(&mut self, passing: &Arc<Passing>, budget: usize) -> Result<Next, CommandError> {
+    fn work_some(&mut self, buffers: &Arc<Budget>, budget: usize) -> Result<Next, CommandError> {
         // The claims of the parts end here. The query's own takes their place behind the step.
         let has_parts = !self.told.is_empty();
         let of_told = |told| if let Told::Parts(parts, _) = told { parts } else { Vec::new() };
         let parts: Vec<Part> = self.told.drain(..).flat_map(of_told).collect();
         let Some(reading) = &mut self.reading else {
             self.encoding.parts.extend(parts);
-            return Ok(if self.encoding.step(passing, budget)? { Next::Reply } else { Next::Step });
+            return Ok(if self.encoding.step(buffers, budget)? { Next::Reply } else { Next::Step });
         };
         if has_parts {
             reading.answer.handle_parts(parts);
         }
         let (need, bytes) = (reading.answer.step(budget)?, reading.memory());
-        reading.held.fit(passing, bytes)?;
+        reading.held.fit(buffers, bytes)?;
         Ok(match need {
             Need::Step => Next::Step,
             Need::Nothing => Next::Reply,
@@ -419,7 +419,7 @@ impl Query {
         step.indexes.expect_no_eviction();
         loop {
             next = match next {
-                Next::Step => self.step(step.passing, now_ms(), search::STEP),
+                Next::Step => self.step(step.budget, now_ms(), search::STEP),
                 Next::Wave => {
                     let mut job = Job::new(self.ask.clone(), step.indexes.slices());
                     while job.left() != 0 {

@@ -39,7 +39,7 @@ impl Core {
     pub(crate) fn end_clients_without_rights(&mut self) {
         let config = self.engine.config();
         let has_lost = |connection: &&Connection| {
-            !connection.gone
+            !connection.stage.is_gone()
                 && !waits_for_configuration(connection)
                 && connection.session.has_lost_rights(config)
         };
@@ -55,7 +55,8 @@ impl Core {
 
     /// The node has taken the password of its cluster: closes the clients that came in without it.
     pub(crate) fn end_clients_of_default(&mut self) {
-        let ended = self.connections.values().filter(|it| !it.gone && it.session.is_of_default_user());
+        let ended =
+            self.connections.values().filter(|it| !it.stage.is_gone() && it.session.is_of_default_user());
         self.end_clients(ended.map(|it| it.id).collect());
     }
 
@@ -72,7 +73,7 @@ impl Core {
     /// Ends a client whose batch is home. It gets its replies, unless there may be messages among them that it must not have.
     pub(crate) fn end_without_rights(&mut self, connection: &mut Connection) {
         connection.session.close = true;
-        if connection.session.gets_pushes() && !connection.gone {
+        if connection.session.gets_pushes() && !connection.stage.is_gone() {
             self.end_connection(connection);
         }
     }
@@ -85,7 +86,7 @@ impl Core {
             return;
         }
         let mut strangers = Vec::new();
-        for connection in self.connections.values_mut().filter(|connection| !connection.gone) {
+        for connection in self.connections.values_mut().filter(|connection| !connection.stage.is_gone()) {
             match connection.session.authenticated {
                 true => connection.stranger_since_ms = None,
                 false => {

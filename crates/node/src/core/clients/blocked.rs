@@ -123,13 +123,13 @@ impl Core {
     /// A parked batch is at its connection's core.
     pub(crate) fn parked_is_home(&mut self, mut batch: Box<Batch>) {
         let Some(wait) = &mut batch.wait else { unreachable!("a parked batch waits") };
-        let has_room = wait.claim_memory(&self.engine.facts().node.passing).is_ok();
+        let has_room = wait.claim_memory(&self.engine.facts().node.budget).is_ok();
         let KeyWait { number, until_ms, retry_ms, .. } = **wait;
         let Some(mut connection) = self.connections.remove(&batch.conn) else {
             return self.leave_queues(batch.conn, &batch.wait.take().expect("just seen"));
         };
         connection.take_replies(&mut batch);
-        if self.has_lost_rights(&mut batch.session) && !connection.gone {
+        if self.has_lost_rights(&mut batch.session) && !connection.stage.is_gone() {
             self.end_connection(&mut connection);
         }
         connection.take_session(batch.session.clone());
@@ -249,7 +249,7 @@ impl Core {
             }
             Whereabouts::Stopped(_) => drop(connection.input.take()),
             // Somebody expects it.
-            _ if connection.leaves => {
+            Whereabouts::HandedOver => {
                 connection.input.take();
                 self.tell(ToReplication::EndWait { conn: connection.id, with_error: false });
             }
@@ -265,7 +265,7 @@ impl Core {
     }
 
     fn answer_claim(&mut self, slot: Slot, key: &WaitedKey, wait: WaitId) -> ClaimOutcome {
-        let Some(connection) = self.connections.get_mut(&wait.conn).filter(|c| !c.gone) else {
+        let Some(connection) = self.connections.get_mut(&wait.conn).filter(|c| !c.stage.is_gone()) else {
             return ClaimOutcome::Gone;
         };
         match &connection.whereabouts {

@@ -6,7 +6,7 @@
 //!         |-- a command is paused, or a blocking pop is held for long (`presence.rs`): closed, and the rest does not run
 //!         |-- a gate has been shut for a second, and such clients keep new ones out: closed, and the rest does not run
 //!         |-- its replies wait for the disk, and the node is short of places: the shell closes it
-//!         '-- the client takes no replies for ten seconds (`back_pressure.rs`), or is above a limit: closed
+//!         '-- the client takes no replies for ten seconds (`crate::flow`), or is above a limit: closed
 //! ```
 //!
 //! A client that has gone altogether looks the same until the first reply to it fails. Then `Core::handle_closed` is called.
@@ -16,6 +16,7 @@ use crate::core::replication::hand_over::{end_of_wait, is_blocked};
 use crate::core::{Core, LINGERING};
 use crate::message::{Batch, ConnId, Message};
 use crate::output::Output;
+use crate::stage::Stage;
 use crate::wait::Queue;
 use cluster::LogLevel;
 
@@ -26,9 +27,9 @@ impl Core {
     /// The client sends nothing more. What was received is executed and answered before the connection is closed.
     pub fn handle_half_closed(&mut self, conn: ConnId) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
-        connection.half_closed = true;
+        connection.stage.handle_half_closed();
         // Older facts about the client's reading do not count: its ten seconds begin with the next look.
-        connection.moved = None;
+        connection.flow.pace.forget_progress();
         if connection.big.take().is_some() {
             // The rest of this value never comes.
             connection.input.take();
@@ -40,16 +41,13 @@ impl Core {
     pub fn is_half_closed(&self, conn: ConnId) -> Option<bool> {
         self.connections
             .get(&conn)
-            .filter(|connection| !connection.gone)
-            .map(|connection| connection.half_closed)
+            .filter(|connection| !connection.stage.is_gone())
+            .map(|connection| connection.stage.is_half_closed())
     }
 
     /// Decides how a half-closed connection goes on whenever something has happened on it.
     #[cold]
     pub(crate) fn advance_half_closed(&mut self, connection: &mut Connection) {
-        if connection.gone {
-            return;
-        }
         if let (true, Whereabouts::Waiting(batch)) = (is_blocked(connection), &mut connection.whereabouts) {
             // Replies to the commands before the one that waits.
             connection.out.append(batch.reply.take_segments());
@@ -59,15 +57,17 @@ impl Core {
             self.control.extend(end_of_wait(connection, true));
         }
         let is_answered = connection.output_bytes() == 0;
-        if connection.leaves || is_answered && matches!(connection.whereabouts, Whereabouts::Blocked(_)) {
+        if connection.is_handed_over()
+            || is_answered && matches!(connection.whereabouts, Whereabouts::Blocked(_))
+        {
             // Redis closes at once, and what stands behind the command that waits is not run.
-            connection.gone = true;
+            connection.stage = Stage::Ended;
             self.outputs.push_back(Output::Close(connection.id));
         } else if !is_answered {
-            self.hold_back(connection);
+            self.flow.watch(connection, &self.engine);
         } else if connection.is_ready() && !connection.runnable {
             // The rest of the input is no whole command.
-            connection.close_after_replies = true;
+            connection.stage.close_after_replies();
         }
     }
 
@@ -75,12 +75,12 @@ impl Core {
     /// while there are too many.
     #[cold]
     pub(crate) fn count_lingering(&mut self, connection: &mut Connection) {
-        if connection.gone {
+        if connection.stage.is_gone() {
             // The error tells `Core::control_unblocked` that a WAIT has not reached its end.
             self.control.extend(end_of_wait(connection, true));
         }
         // A half-closed client with unsent replies may only be a slow reader, and holds nobody up.
-        let lingers = connection.gone || connection.output_bytes() == 0;
+        let lingers = connection.stage.is_gone() || connection.output_bytes() == 0;
         let lingered = std::mem::replace(&mut connection.lingers, lingers);
         self.lingering = self.lingering + usize::from(lingers) - usize::from(lingered);
         if self.lingering > LINGERING && !self.accept_paused {

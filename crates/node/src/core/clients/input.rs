@@ -8,16 +8,16 @@
 //!
 //! 1. A connection runs at most COMMANDS_A_TURN commands a turn, and none after ARGS_A_TURN; what is left makes it
 //!    runnable. However much of it one turn has received, the others wait for one share.
-//! 2. No command of a connection runs while the replies that it has not taken fill the room for them.
-//! 3. Receiving stops when the commands that may not run fill the room for these. `back_pressure.rs` makes more of both where a
-//!    client would wait for ever.
+//! 2. Flow control (`crate::flow`) decides whether its commands may run, and whether it is read.
 
-use crate::connection::{BigValue, Connection, Share, Whereabouts, INPUT_KEPT};
+use crate::connection::{BigValue, Connection, Share, Whereabouts};
 use crate::core::cross_core::mixed::Mixed;
 use crate::core::{table, Core};
+use crate::flow::Cause;
 use crate::message::ConnId;
 use crate::output::Output;
 use crate::presence::Delay;
+use crate::stage::Stage;
 use cluster::LogLevel;
 use engine::Outcome;
 use engine::{Found, How};
@@ -38,9 +38,9 @@ const COMMANDS_A_TURN: usize = 256;
 const ARGS_A_TURN: usize = 512;
 /// Buffers above this size are let go in steps: one of them takes the kernel a millisecond.
 const LARGE_BUFFER: usize = 8 * 1024 * 1024;
-
-/// The line in the log about a client that `client-query-buffer-limit` has closed.
-const QUERY_TOO_LONG: &str = "Closing client that reached max query buffer length";
+/// With `maxmemory`, the shell is asked for so many more bytes of a big value than have come. A value that is only announced then
+/// costs no keys.
+const BIG_STEP: usize = 1 << 20;
 
 /// Kept from turn to turn, so that parsing allocates nothing.
 #[derive(Default)]
@@ -62,12 +62,12 @@ impl Core {
             return self.relocation.handle_received(conn, bytes);
         };
         connection.last_us = self.engine.now().unix_us;
-        if connection.gone || connection.close_after_replies {
+        if !connection.stage.is_served() {
             self.put_back(connection);
             return;
         }
         let bytes = self.fill_big(&mut connection, bytes);
-        if connection.input.is_empty() && self.may_run(&connection) && connection.big.is_none() {
+        if connection.input.is_empty() && connection.may_run() && connection.big.is_none() {
             let kept = self.execute_input(&mut connection, bytes);
             connection.input.push(&bytes[kept]);
         } else {
@@ -82,10 +82,13 @@ impl Core {
     pub fn handle_big_received(&mut self, conn: ConnId, buffer: Vec<u8>) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         connection.last_us = self.engine.now().unix_us;
-        if let Some(big) = connection.big.take() {
+        if let Some(big) = connection.big.take_if(|big| big.whole == buffer.len()) {
             self.engine.totals_mut().net_input += big.whole as u64;
             connection.partial.big_received(buffer);
             self.advance(&mut connection);
+        } else if let Some(big) = &mut connection.big {
+            (big.buffer, big.asked) = (buffer, None);
+            self.receiving_big.push(conn);
         }
         self.put_back(connection);
         self.run_ready();
@@ -93,10 +96,10 @@ impl Core {
 
     /// Runs what the connection's input holds, as far as it may.
     pub(crate) fn advance(&mut self, connection: &mut Connection) {
-        if matches!(connection.whereabouts, Whereabouts::Resting(_)) {
-            return self.end_rest(connection);
+        if matches!(connection.whereabouts, Whereabouts::Deferred(_)) {
+            return self.run_deferred(connection);
         }
-        if !self.may_run(connection) || connection.big.is_some() {
+        if !connection.may_run() || connection.big.is_some() {
             return;
         }
         let mut input = std::mem::take(&mut connection.input);
@@ -104,10 +107,6 @@ impl Core {
         let done_with = input.keep(kept);
         connection.input = input;
         self.let_go(done_with);
-    }
-
-    fn may_run(&self, connection: &Connection) -> bool {
-        connection.is_ready() && !connection.close_after_replies && connection.has_read_enough()
     }
 
     /// Runs commands of `bytes`, which begins at a command's start. The part of it to be kept.
@@ -128,7 +127,7 @@ impl Core {
             connection.share = Share { round: self.round, commands: COMMANDS_A_TURN, args: ARGS_A_TURN };
         }
         while done < end {
-            if !self.may_run(connection) {
+            if !connection.may_run() {
                 break;
             }
             let share = connection.share;
@@ -144,14 +143,14 @@ impl Core {
             let parsed = resp::parse(rest, &mut connection.partial, &limits, most, &mut scratch.batch);
             let last = scratch.batch.commands().last().map_or(0, |frame| frame.end as usize);
             connection.share.commands -= scratch.batch.len();
-            connection.holdings.short_run += scratch.batch.len();
+            connection.flow.short_run += scratch.batch.len();
             self.parsed += scratch.batch.len() as u64;
             connection.share.args = share.args.saturating_sub(scratch.batch.argument_count());
             match self.engine.translate((0..scratch.batch.len()).map(|i| scratch.batch.args(rest, i))) {
                 None => self.execute_chunk(connection, rest, &mut scratch),
                 Some(commands) => self.execute_owned(connection, commands),
             }
-            if connection.close_after_replies {
+            if !connection.stage.runs_commands() {
                 done = end;
                 break;
             }
@@ -173,11 +172,11 @@ impl Core {
                 Err(_) if !connection.is_ready() => break,
                 Err(error) => {
                     if error == ProtocolError::QueryTooBig {
-                        self.log(LogLevel::Warning, QUERY_TOO_LONG, connection);
+                        self.log(LogLevel::Warning, Cause::QueryLimit.line().1, connection);
                     }
                     error.write(&mut connection.out);
                     self.engine.count_protocol_error(&error);
-                    connection.close_after_replies = true;
+                    connection.stage.close_after_replies();
                     done = end;
                     break;
                 }
@@ -200,13 +199,13 @@ impl Core {
         // A new buffer takes memory only as far as it is filled. If the system refuses it, the turn's end refuses the value.
         let _ = buffer.try_reserve_exact(whole);
         buffer.extend_from_slice(already);
-        connection.big = Some(BigValue { buffer, whole, asked: false });
+        connection.big = Some(BigValue { buffer, whole, asked: None });
         self.receiving_big.push(connection.id);
     }
 
     /// Puts received bytes into the big value that the connection waits for. What is left of them.
     fn fill_big<'b>(&mut self, connection: &mut Connection, bytes: &'b [u8]) -> &'b [u8] {
-        let Some(big) = connection.big.as_mut().filter(|big| !big.asked) else { return bytes };
+        let Some(big) = connection.big.as_mut().filter(|big| big.asked.is_none()) else { return bytes };
         let taken = bytes.len().min(big.whole - big.buffer.len());
         big.buffer.extend_from_slice(&bytes[..taken]);
         if big.buffer.len() == big.whole {
@@ -220,16 +219,22 @@ impl Core {
     /// At the end of a turn: asks the shell to receive what is missing of big values.
     pub(crate) fn ask_for_big_values(&mut self) {
         for conn in std::mem::take(&mut self.receiving_big) {
-            let Some(connection) = self.connections.get_mut(&conn).filter(|c| !c.gone) else { continue };
-            let has_room = !connection.holdings.is_starved;
-            let Some(big) = connection.big.as_mut().filter(|big| !big.asked && has_room) else { continue };
-            big.asked = true;
+            let Some(connection) = self.connections.get_mut(&conn).filter(|c| !c.stage.is_gone()) else {
+                continue;
+            };
+            let Some(big) = connection.big.as_mut().filter(|big| big.asked.is_none()) else { continue };
             let (received, whole) = (std::mem::take(&mut big.buffer), big.whole);
-            if self.engine.settings().maxmemory_clients != 0 {
-                self.clients.count(connection);
+            let until = if self.engine.settings().maxmemory == 0 {
+                whole
+            } else {
+                whole.min(2 * received.len() + BIG_STEP)
+            };
+            big.asked = Some(until);
+            if self.engine.reply_room().is_bounded() {
+                self.flow.count(connection, &mut self.engine);
             }
             match received.capacity() >= whole {
-                true => self.outputs.push_back(Output::ReceiveBig { conn, received, whole }),
+                true => self.outputs.push_back(Output::ReceiveBig { conn, received, whole: until }),
                 false => self.refuse_big_value(conn),
             }
         }
@@ -243,7 +248,7 @@ impl Core {
         connection.input.take();
         ProtocolError::NoMemory.write(&mut connection.out);
         self.engine.count_protocol_error(&ProtocolError::NoMemory);
-        connection.close_after_replies = true;
+        connection.stage.close_after_replies();
         self.note_replies(&mut connection);
         self.put_back(connection);
     }
@@ -278,13 +283,13 @@ impl Core {
         self.calm = self.is_calm();
         self.engine.stopwatch.begin();
         let rests_from = match self.engine.reply_room().is_bounded() {
-            true => connection.out.held() + self.room.replies_kept(),
+            true => connection.out.held() + self.flow.replies_kept(),
             false => usize::MAX,
         };
         for i in 0..scratch.found.len() {
             if connection.out.held() >= rests_from {
                 self.engine.measure_unread();
-                return self.let_rest(connection, scratch.batch.to_owned(bytes, i), 0);
+                return self.defer(connection, scratch.batch.to_owned(bytes, i), 0);
             }
             if !is_alone && i == divisible {
                 match self.divide(connection, bytes, scratch, i) {
@@ -317,7 +322,7 @@ impl Core {
                 }
             }
             if connection.session.close {
-                connection.close_after_replies = true;
+                connection.stage.close_after_replies();
                 return;
             }
         }
@@ -391,54 +396,14 @@ impl Core {
         }
     }
 
-    /// Stops or resumes receiving, and ends a client whose unsent replies or waiting commands outgrow its limits.
-    pub(crate) fn balance_receiving(&mut self, connection: &mut Connection) {
-        if connection.gone {
-            return;
-        }
-        let waiting = connection.input.len();
-        let is_stuck = !connection.is_ready() || connection.has_more_room;
-        let room = if is_stuck { connection.input_room } else { INPUT_KEPT };
-        let pause = waiting > room && (!self.may_run(connection) || connection.runnable)
-            || connection.holdings.is_starved;
-        if pause != connection.receive_paused {
-            connection.receive_paused = pause;
-            self.outputs.push_back(match pause {
-                true => Output::PauseReceive(connection.id),
-                false => Output::ResumeReceive(connection.id),
-            });
-        }
-        if (waiting > 0 || !connection.is_ready()) && connection.is_held_back() {
-            self.hold_back(connection);
-            if !connection.is_ready() && waiting > self.engine.settings().limits.max_query {
-                self.log(LogLevel::Warning, QUERY_TOO_LONG, connection);
-                return self.end_connection(connection);
-            }
-        }
-        let limit = self.engine.settings().output_limit_of(&connection.session);
-        let unsent = connection.output_bytes() as u64;
-        let now_ms = self.engine.now().unix_ms();
-        let above_soft = limit.soft_bytes != 0 && unsent >= limit.soft_bytes;
-        let since = *connection.above_soft_since_ms.get_or_insert(now_ms);
-        if !above_soft {
-            connection.above_soft_since_ms = None;
-        }
-        let too_long = above_soft && now_ms.saturating_sub(since) > u64::from(limit.soft_seconds) * 1000;
-        if (limit.hard_bytes != 0 && unsent >= limit.hard_bytes) || too_long || connection.session.has_overrun
-        {
-            self.log(LogLevel::Warning, "Closing client for overcoming of output buffer limits", connection);
-            self.end_connection(connection);
-        }
-    }
-
     /// Closes a connection at once: nothing more is read, replies are dropped.
     pub(crate) fn end_connection(&mut self, connection: &mut Connection) {
-        connection.gone = true;
+        let was_lost = matches!(std::mem::replace(&mut connection.stage, Stage::Ended), Stage::Lost { .. });
         if connection.runs_here() {
             connection.whereabouts = Whereabouts::Ready;
         }
         self.drop_buffers(connection);
-        if !std::mem::take(&mut connection.runs_on) {
+        if !was_lost {
             self.outputs.push_back(Output::Close(connection.id));
         }
     }
@@ -452,7 +417,6 @@ impl Core {
 
     /// Drops what a connection would be told.
     pub(crate) fn drop_replies(&mut self, connection: &mut Connection) {
-        self.claim_closed(connection);
         connection.in_flight = 0;
         connection.unsent = Default::default();
         let (replies, _) = connection.out.take_segments().into_parts();

@@ -72,7 +72,7 @@ impl ClientsHere<'_> {
             },
             memory: connection.memory(),
             flags: match () {
-                () if connection.close_after_replies => "c",
+                () if connection.stage.is_closing() => "c",
                 () if crate::core::replication::hand_over::is_shown_blocked(connection) || is_paused => "b",
                 () => "N",
             },
@@ -98,7 +98,7 @@ impl Clients for ClientsHere<'_> {
         let Some(connection) = self.find_mut(id).filter(|c| c.is_listed()) else { return };
         let conn = connection.id;
         match caller {
-            true => connection.close_after_replies = true,
+            true => connection.stage.close_after_replies(),
             false => self.ended.push(conn),
         }
     }
@@ -116,7 +116,7 @@ impl Clients for ClientsHere<'_> {
 
     fn pin(&mut self, id: u64) -> Option<Seat> {
         self.were_listed.set(true);
-        let connection = self.find_mut(id).filter(|c| !c.gone)?;
+        let connection = self.find_mut(id).filter(|c| !c.stage.is_gone())?;
         connection.is_pinned = true;
         Some(connection.session.seat)
     }

@@ -1,7 +1,6 @@
 //! The connections of a core: from bytes to commands, and all that a client gets or loses beside its replies.
 
 pub(crate) mod access;
-pub(crate) mod back_pressure;
 pub(crate) mod blocked;
 pub(crate) mod half_closed;
 pub(crate) mod hearing;

@@ -49,7 +49,9 @@ impl Core {
             }
         }
         connection.input.push(&account.input);
-        connection.half_closed = account.has_ended;
+        if account.has_ended {
+            connection.stage.handle_half_closed();
+        }
         self.client_ids.add(&connection, &self.connections);
         self.note_replies(&mut connection);
         self.make_runnable(&mut connection);
@@ -68,7 +70,7 @@ impl Core {
         for (conn, account) in self.plain.poll_leavers(&self.engine, &self.connections, has_pushes) {
             let Some(mut connection) = self.connections.remove(&conn) else { continue };
             if let Some(account) = account {
-                self.discount_client(&mut connection);
+                self.clients.discount(&mut connection);
                 self.forget(&connection);
                 leavers.push(match connection.session.is_relayed {
                     true => Leaver::Relayed(conn, account),
@@ -160,7 +162,8 @@ impl Core {
     }
 
     fn end_links_of_lost_relays(&mut self) {
-        let is_lost = |it: &&Connection| !it.gone && plain::has_lost_relay(&self.engine, &it.session);
+        let is_lost =
+            |it: &&Connection| !it.stage.is_gone() && plain::has_lost_relay(&self.engine, &it.session);
         let lost: Vec<ConnId> =
             self.connections.values().map(|it| &**it).filter(is_lost).map(|it| it.id).collect();
         if !lost.is_empty() {

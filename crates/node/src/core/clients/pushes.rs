@@ -24,7 +24,7 @@ use crate::message::ConnId;
 use crate::pushes::Post;
 use crate::relocation::missed_pushes::Via;
 use cluster::{ClientKind, SlotNotice};
-use commands::passing::SMALL;
+use commands::budget::SMALL;
 use commands::subscribers::{Kind, Notice, Push, Receivers};
 use commands::Session;
 use cross_core::order::Place;
@@ -71,7 +71,7 @@ impl Core {
             if periods.leads() {
                 Arc::make_mut(&mut push).period = periods.current();
             }
-            self.pushes.add(self.id, by, push, &self.engine.facts().node.passing);
+            self.pushes.add(self.id, by, push, &self.engine.facts().node.budget);
         }
     }
 
@@ -121,7 +121,7 @@ impl Core {
     pub(crate) fn deliver(&mut self, via: Via, pushes: &[Arc<Push>]) {
         let core = self.id;
         // Later, closing a subscriber would free nothing: the caller still has the new pushes.
-        self.close_slowest_subscribers();
+        self.close_victims();
         self.pushes.note_delivery();
         for group in pushes.chunk_by(|a, b| Receivers::are_same_on(core, &a.to, &b.to)) {
             self.deliver_together(via, group, group[0].to.on(core));
@@ -131,12 +131,10 @@ impl Core {
     /// Does so for pushes that have the same receivers here: each connection is looked at once.
     pub(super) fn deliver_together(&mut self, via: Via, pushes: &[Arc<Push>], conns: &[u64]) {
         let (mut encoded, mut too_slow) = ([None, None], Vec::new());
-        let of_eviction: usize =
-            pushes.iter().filter(|push| push.is_of_eviction).map(|push| push.notice.len()).sum();
         let mut shown = self.engine.shown_by_push();
         // The term may have ended while the pushes came from another core.
         pushes.iter().filter(|push| push.period != 0).for_each(|push| shown.add(Shown::news(push.period)));
-        let is_far = of_eviction > 0 && self.is_far_above_limit();
+        let is_far = pushes.iter().any(|push| push.is_of_eviction) && self.is_far_above_limit();
         let has_lost = pushes.iter().any(|push| matches!(push.notice, Notice::Lost));
         let has_moves = !self.missed_pushes.is_empty();
         for &conn in conns {
@@ -148,7 +146,7 @@ impl Core {
                 self.pushes.keep_for_running(conn, pushes);
                 continue;
             };
-            if connection.gone || connection.close_after_replies {
+            if !connection.stage.is_served() {
                 continue;
             }
             if has_lost {
@@ -156,17 +154,12 @@ impl Core {
                 too_slow.push(conn);
                 continue;
             }
-            connection.of_eviction += of_eviction;
             connection.session.shown.add(shown);
             let is_under_way = !connection.is_idle();
             let is_behind = connection.output_bytes() > COPIED && !connection.has_replies;
             if is_under_way || is_behind || !connection.unsent.is_empty() {
-                let passing = &self.engine.facts().node.passing;
-                pushes.iter().for_each(|push| connection.unsent.add(push, passing));
-                if connection.unsent.bytes() > self.pushes.backlog().max(SMALL) && connection.may_be_evicted()
-                {
-                    self.pushes.set_backlog(passing, self.id, connection.unsent.bytes());
-                }
+                let budget = &self.engine.facts().node.budget;
+                pushes.iter().for_each(|push| connection.unsent.add(push, budget));
             } else if pushes.iter().all(|push| connection.session.wants(push)) {
                 append(&mut encoded, pushes, conns.len(), &mut connection.out);
             } else {
@@ -177,6 +170,9 @@ impl Core {
                 pushes.iter().for_each(|push| tell_ahead(connection, push, is_far));
             }
             self.pushes.note(connection);
+            if connection.output_bytes() > SMALL && self.engine.reply_room().is_bounded() {
+                self.flow.count(connection, &mut self.engine);
+            }
             if self.engine.settings().maxmemory_clients != 0 {
                 self.clients.count(connection);
             }
@@ -226,8 +222,8 @@ impl Core {
         let is_far = self.is_far_above_limit();
         for push in self.pushes.take_for_running(connection.id) {
             connection.session.has_overrun |= matches!(push.notice, Notice::Lost);
-            connection.unsent.add(&push, &self.engine.facts().node.passing);
-            if !connection.is_idle() && !connection.gone {
+            connection.unsent.add(&push, &self.engine.facts().node.budget);
+            if !connection.is_idle() && !connection.stage.is_gone() {
                 tell_ahead(connection, &push, is_far);
             }
         }
@@ -342,7 +338,7 @@ fn unsubscribe(session: &Session, channel: &Arc<[u8]>) -> Option<Arc<Push>> {
 fn copy_unsent(connection: &mut Connection, most: usize) {
     while connection.is_idle() && connection.out.len() < most {
         let Some(push) = connection.unsent.next() else { break };
-        if !connection.gone && connection.session.wants(&push) {
+        if !connection.stage.is_gone() && connection.session.wants(&push) {
             push.notice.write(&mut connection.out);
         }
     }

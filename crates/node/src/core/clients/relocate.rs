@@ -149,7 +149,7 @@ impl Core {
         self.pass_on(0);
         self.deliver_here();
         for notice in self.missed_pushes.poll_notices(self.id, self.pushes.posts_with_waiting()) {
-            self.pushes.add(self.id, 0, notice, &self.engine.facts().node.passing);
+            self.pushes.add(self.id, 0, notice, &self.engine.facts().node.budget);
         }
         let audience = &self.engine.facts().node.audience;
         for (to, message) in
@@ -173,7 +173,7 @@ impl Core {
         for (conn, bytes) in self.missed_pushes.kept_bytes().collect::<Vec<_>>() {
             let connection = &self.connections[&conn];
             let limit = self.engine.settings().output_limit_of(&connection.session).hard_bytes;
-            if connection.gone {
+            if connection.stage.is_gone() {
                 self.missed_pushes.discard(conn);
             } else if (1..=bytes as u64).contains(&limit) {
                 self.end_clients(vec![conn]);

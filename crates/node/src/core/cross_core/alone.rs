@@ -81,7 +81,7 @@ impl Batch {
     /// Whether no command is left to run before the batch goes home. A transaction runs to its end although its client is to be closed.
     pub fn is_over(&self) -> bool {
         self.next >= self.commands.len()
-            || (self.session.close || self.room.rests.is_some()) && self.transaction.is_none()
+            || (self.session.close || self.flow.defers.is_some()) && self.transaction.is_none()
     }
 }
 

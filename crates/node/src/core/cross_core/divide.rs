@@ -200,7 +200,7 @@ impl Core {
         let has_listeners = self.engine.effects().is_listening() || session.tracker.is_some();
         let (mut homes, mut last_script) = (0, None);
         let is_bounded = self.engine.reply_room().is_bounded();
-        let (most_long, mut long) = (self.room.unchecked_commands(&connection.holdings), 0);
+        let (most_long, mut long) = (self.flow.unchecked_commands(&connection.flow), 0);
         for (i, found) in scratch.found.iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else { return (homes, i) };
             let (args, slot) = (scratch.batch.args(bytes, i), place.slot);
@@ -209,7 +209,7 @@ impl Core {
                     return (homes, i);
                 }
                 // Short replies add up, too, when many clients find little room.
-                long += usize::from(row.may_reply_long(args) || row.can_repeat() && self.room.is_tight());
+                long += usize::from(row.may_reply_long(args) || row.can_repeat() && self.flow.is_tight());
             }
             let is_single = row.has_always_one_key() || row.is_single_key(args);
             let can_be_divided = at <= usize::from(u16::MAX)
@@ -355,6 +355,8 @@ impl Core {
                 unreachable!("it has a key")
             };
             let args = || scratch.batch.args(bytes, i);
+            connection.session.has_popped |=
+                i < only_reads_from && self.has_memory_limit() && row.makes_long_reply_once();
             if !row.has_always_one_key() && !row.is_single_key(args()) {
                 self.join(&mut entry, args(), found, i >= only_reads_from);
                 continue;
@@ -378,7 +380,7 @@ impl Core {
         });
         self.entries.entries[number as usize] = entry;
         connection.whereabouts = Whereabouts::Away;
-        connection.holdings.departed = match scratch.batch.args(bytes, from).sent_len_bound() {
+        connection.flow.departed = match scratch.batch.args(bytes, from).sent_len_bound() {
             // Big values are not among the bytes.
             usize::MAX => (from..scratch.found.len()).map(|i| scratch.batch.args(bytes, i).sent_len()).sum(),
             _ => size,
@@ -637,13 +639,13 @@ impl Core {
             rest.iter().for_each(|rest| (0..rest.len()).for_each(|at| commands.push(rest.args(at))));
             // With room of its own, however little, the first of them is not divided again.
             connection.session.reply_room = 1;
-            self.let_rest(&mut connection, commands, 0);
+            self.defer(&mut connection, commands, 0);
         } else if let Some(rest) = rest.filter(|_| connection.is_listed()) {
             if connection.session.gets_pushes() {
                 self.push_unsent(&mut connection);
             }
             match self.engine.reply_room().is_bounded() && !connection.has_read_enough() {
-                true => self.let_rest(&mut connection, rest, 0),
+                true => self.defer(&mut connection, rest, 0),
                 false => self.execute_owned(&mut connection, rest),
             }
         }

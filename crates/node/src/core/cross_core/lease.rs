@@ -27,7 +27,7 @@ use crate::message::{Batch, Lent, Message, Returned};
 use crate::plan::Detour;
 use crate::share::{ChangedKey, Loan, Task};
 use crate::wait::{Queue, Wait};
-use commands::passing::Overdrawn;
+use commands::budget::Overdrawn;
 use commands::table::Trait;
 use commands::{Command, Run, Session};
 use engine::How;
@@ -356,7 +356,7 @@ impl Core {
     fn run_covered(&mut self, batch: &mut Batch, until: usize, loan: &Loan) -> Step {
         while batch.next < until
             && !batch.session.close
-            && batch.room.rests.is_none()
+            && batch.flow.defers.is_none()
             && !batch.is_unwanted(self.engine.now())
         {
             let step = self.step(batch, Holding::Slots(&loan.slots));

@@ -24,7 +24,6 @@ use crate::prefetch;
 use crate::share::{Commands, Piece, Posted, Share, Task};
 use crate::wait::Wait;
 use commands::joined::join;
-use commands::passing::{Use, SMALL};
 use commands::{Later, Session};
 use cross_core::order::Place;
 use engine::{Caller, How, KeysAre, Outcome, Request};
@@ -280,15 +279,8 @@ impl Core {
         if !self.engine.reply_room().is_bounded() {
             return usize::MAX;
         }
-        if bytes > commands.claim.bytes().max(SMALL) {
-            commands.claim.hold(
-                &self.engine.facts().node.passing,
-                Use::Travelling,
-                commands.reply.capacity(),
-            );
-            self.review_room();
-        }
-        bytes + self.room.replies_kept().min(self.engine.reply_room().first_try())
+        self.flow.count_travelling(&mut commands.holding, (&commands.reply, 0), &mut self.engine);
+        bytes + self.flow.replies_kept().min(self.engine.reply_room().first_try())
     }
 
     /// Runs or refuses a command of a share, or tells for what it has to wait. If it `has_slots`, no lock concerns it.

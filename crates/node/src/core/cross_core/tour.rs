@@ -23,7 +23,7 @@ use crate::message::{Batch, CalledOff, Closed, ConnId, Cut, Message, Purpose, To
 use crate::plan::{Detour, Plan};
 use crate::share::{Closing, Share, Task};
 use crate::wait::{Event, Queue, Wait};
-use commands::passing::Overdrawn;
+use commands::budget::Overdrawn;
 use commands::table::{EveryCore, Flags, Trait};
 use commands::{CommandError, Exec, Gathered, Onward, Run};
 use cross_core::order::{Place, Stamp};

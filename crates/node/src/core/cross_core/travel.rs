@@ -16,7 +16,7 @@ use crate::connection::{Connection, Whereabouts};
 use crate::control::ControlRequest;
 use crate::core::step::{Holding, Step};
 use crate::core::{table, Answer, Core};
-use crate::holdings::{BatchRoom, Rest};
+use crate::flow::{BatchFlow, Deferred};
 use crate::message::{Batch, ConnId, Message};
 use crate::plan::Detour;
 use crate::wait::{Event, Queue, Wait};
@@ -28,7 +28,7 @@ impl Core {
     /// Makes a batch of the rest of a connection's commands. It may go once the connection is back in its place.
     pub(crate) fn depart(&mut self, connection: &mut Connection, commands: OwnedBatch) -> Box<Batch> {
         connection.whereabouts = Whereabouts::Away;
-        connection.holdings.departed = commands.memory() + connection.session.queue_capacity();
+        connection.flow.departed = commands.memory() + connection.session.queued_memory();
         // What is queued may be long, and is not copied.
         let transaction = connection.session.transaction.take();
         Box::new(Batch {
@@ -38,7 +38,7 @@ impl Core {
             commands,
             next: 0,
             reply: Reply::new(connection.session.protocol),
-            room: BatchRoom { reserved: connection.session.reply_room, ..BatchRoom::default() },
+            flow: BatchFlow { reserved: connection.session.reply_room, ..BatchFlow::default() },
             highest: connection.highest,
             reach: None,
             wait: None,
@@ -70,7 +70,7 @@ impl Core {
                 }
             }
             // Commands that are answered in steps, and transactions, end elsewhere.
-            self.count_replies(&mut batch);
+            self.flow.count_batch(&mut batch, &mut self.engine);
             if batch.is_over() {
                 if self.awaits_eviction(&batch.session) {
                     return self.park(batch, Wait::Eviction);
@@ -144,7 +144,7 @@ impl Core {
         if !batch.is_over() {
             return self.travel(batch);
         }
-        let rest = batch.take_rest();
+        let deferred = batch.take_deferred();
         for big in batch.commands.take_bigs() {
             self.engine.keyspace.discard_buffer(big);
         }
@@ -160,7 +160,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&batch.conn) else { return };
         connection.whereabouts = Whereabouts::Ready;
         connection.missed.clear();
-        if (connection.gone || connection.half_closed) && batch.delay.is_too_long(self.engine.now()) {
+        if (connection.stage.has_left()) && batch.delay.is_too_long(self.engine.now()) {
             connection.delay = batch.delay;
         }
         connection.take_replies(&mut batch);
@@ -172,10 +172,10 @@ impl Core {
         }
         connection.out.set_protocol(connection.session.protocol);
         if connection.session.close {
-            connection.close_after_replies = true;
+            connection.stage.close_after_replies();
             connection.input.take();
-        } else if let Some(Rest { commands, needs }) = rest.filter(|_| connection.is_listed()) {
-            self.let_rest(&mut connection, commands, needs);
+        } else if let Some(Deferred { commands, needs }) = deferred.filter(|_| connection.is_listed()) {
+            self.defer(&mut connection, commands, needs);
         }
         self.note_replies(&mut connection);
         if !connection.input.is_empty() {
@@ -242,7 +242,7 @@ impl Core {
     /// The control plane has ended a connection's WAIT or WAITAOF with an error.
     pub(crate) fn control_unblocked(&mut self, conn: ConnId, why: &CommandError) {
         let Some(mut batch) = self.take_answered(conn) else { return };
-        let has_ended = self.connections.get(&conn).is_some_and(|it| it.gone || it.half_closed);
+        let has_ended = self.connections.get(&conn).is_some_and(|it| it.stage.has_left());
         if batch.transaction.is_none() && has_ended {
             // The commands behind it were to run only after the WAIT or WAITAOF.
             (batch.work, batch.session.close) = (None, true);

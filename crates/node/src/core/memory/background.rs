@@ -15,7 +15,7 @@ use crate::message::ConnId;
 use crate::output::Output;
 use crate::wait::{Event, Queue};
 use cluster::LogLevel;
-use commands::passing::Use;
+use commands::budget::Overdrawn;
 use commands::LatencyEvent;
 use keyspace::ExpiryPlace;
 
@@ -103,7 +103,11 @@ impl Core {
         self.review_eviction();
         self.engine.keyspace.age_buffers();
         self.entries.handle_tick();
-        self.age_room();
+        if self.cores > 1 && self.engine.reply_room().is_bounded() && !self.locks.exclusive() {
+            self.flow.exchange_largest_value(&self.engine);
+        }
+        let waits_at_gate = self.parked.has(Queue::Gate) && self.engine.gates().overdrawn != Overdrawn::No;
+        self.flow.handle_tick(&mut self.connections, &mut self.engine, waits_at_gate, &mut self.outputs);
         // Core 0 never parks, and will need its buffers again.
         if self.id != 0 {
             self.spare.handle_tick();
@@ -121,12 +125,14 @@ impl Core {
         if self.id == 0 {
             let node = &self.engine.facts().node;
             node.cursors.end_idle(&node.definitions, now_ms);
-            node.cursors.make_room_for_keys(&node.passing);
+            node.cursors.make_room_for_keys(&node.budget);
         }
         self.eviction.handle_tick();
         self.count_operations(now_ms);
         self.look_at_system();
-        self.judge_clients();
+        if self.has_memory_limit() || self.has_client_limit() {
+            self.clients.measure(&mut self.connections);
+        }
         if now_ms.saturating_sub(self.upkeep.timeouts_ms) >= TIMEOUT_EVERY_MS {
             self.upkeep.timeouts_ms = now_ms;
             self.end_idle_clients();
@@ -150,7 +156,7 @@ impl Core {
             || self.facts().totals.ops_per_second != 0
             || self.facts().totals.commands > self.upkeep.commands_then
             || !self.upkeep.was_idle
-            || self.room.needs_ticks()
+            || self.flow.is_tight()
             || !self.roles.own_keys.is_empty()
             || !self.is_at_rest(self.now())
     }
@@ -282,7 +288,8 @@ impl Core {
             let Some(mut connection) = self.connections.remove(&conn) else { continue };
             // The shell has the buffer into which a large value is received, or from which it is sent, and alone knows
             // how far it is.
-            match connection.in_flight > 0 || connection.receives_apart() || connection.receive_paused {
+            match connection.in_flight > 0 || connection.receives_apart() || connection.flow.pace.is_paused()
+            {
                 true => self.outputs.push_back(Output::AskMoved(conn)),
                 false => self.end_idle(&mut connection),
             }
@@ -297,9 +304,8 @@ impl Core {
         let idle_us = self.engine.now().unix_us.saturating_sub(connection.last_us);
         let waits_for_client = connection.is_ready()
             && connection.session.subscriptions.is_none()
-            && connection.session.monitor.is_none()
-            && !connection.holdings.is_starved;
-        timeout_us != 0 && idle_us > timeout_us && waits_for_client && !connection.gone
+            && connection.session.monitor.is_none();
+        timeout_us != 0 && idle_us > timeout_us && waits_for_client && !connection.stage.is_gone()
     }
 
     pub(crate) fn end_idle(&mut self, connection: &mut Connection) {
@@ -344,7 +350,7 @@ impl Core {
     /// are unless it `shows_clients`.
     pub(crate) fn refresh_totals(&mut self, shows_clients: bool) {
         if shows_clients {
-            self.measure_clients(false);
+            self.clients.measure(&mut self.connections);
             self.engine.measure_scripts();
             let totals = self.engine.totals_mut();
             totals.paused_clients = self.parked.count(Queue::Gate) as u64;
@@ -357,19 +363,20 @@ impl Core {
             (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();
         }
         // The first core tells what the cores have in common.
-        let passing = Some(&self.engine.facts().node.passing).filter(|_| self.id == 0);
-        let held = |of: Use| passing.map_or(0, |passing| passing.held(of));
-        let buffers = self.clients.buffers + held(Use::Travelling) + held(Use::Unsent) + held(Use::Posted);
-        let in_passing = buffers + held(Use::Query) + self.engine.keyspace.garbage_memory() as i64;
-        let (used, counted) = (self.used_memory(), passing.map_or(0, |passing| passing.counted()));
+        let budget = Some(&self.engine.facts().node.budget).filter(|_| self.id == 0);
+        let (total, queries, counted) =
+            budget.map_or((0, 0, 0), |it| (it.total(), it.balance().queries, it.balance().counted()));
+        let buffers = self.clients.unclaimed + (total - queries).max(0);
+        let (used, transient) =
+            (self.used_memory(), buffers + queries + self.engine.keyspace.garbage_memory() as i64);
         let totals = self.engine.totals_mut();
         totals.clients = self.connections.len() as u64;
         totals.moved_clients = self.relocation.moved_away();
         totals.own_keys = self.roles.own_keys.len() as u64;
         totals.timed_clients = self.blocked.count_timed() as u64;
         totals.client_memory = (self.clients.lasting + buffers) as u64;
-        totals.used_memory = used + in_passing;
-        totals.excused_memory = in_passing - counted;
+        totals.used_memory = used + transient;
+        totals.excused_memory = transient - counted;
         totals.startup_memory = startup_memory(self.id);
     }
 }

@@ -22,9 +22,6 @@
 //! A volatile policy keeps *headroom* below the limit for the build of an index. No command is refused for that. When the victims have
 //! run out, the build pauses and gets no headroom, or each new key with an expiry would be evicted at once.
 //!
-//! What clients are told of evicted keys does not count while it waits to be sent: more keys would go for it, and so on. Nor does what
-//! waits for a slow disk or replica.
-//!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
 use super::waste::PROCESS_BYTES;

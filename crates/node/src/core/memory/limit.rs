@@ -3,6 +3,7 @@
 use super::evict::{startup_memory, Elsewhere, Eviction, Step};
 use super::waste::bytes_of_further_cores;
 use crate::core::Core;
+use commands::budget::{Limits, WhenFull};
 use commands::{LatencyEvent, Session};
 
 impl Core {
@@ -11,7 +12,7 @@ impl Core {
         self.engine.settings().maxmemory != 0
     }
 
-    /// Returns how many bytes the core uses, without passing memory.
+    /// Returns how many bytes the core uses, without the buffers of requests.
     pub fn used_memory(&self) -> i64 {
         let facts = self.engine.facts();
         let of_search = facts.indexes.memory();
@@ -30,7 +31,7 @@ impl Core {
 
     /// Returns how many bytes of the node count for `maxmemory`.
     pub(super) fn used_by_node(&self) -> i64 {
-        self.lasting_in_node() + self.facts().node.passing.counted()
+        self.lasting_in_node() + self.facts().node.budget.balance().counted()
     }
 
     fn lasting_in_node(&self) -> i64 {
@@ -53,7 +54,7 @@ impl Core {
     pub fn take_need_of_others(&mut self) -> u64 {
         let for_keys = if self.eviction.poll_need_of_others() { self.homes.holders() } else { 0 };
         let for_clients = if self.clients.poll_need_of_others() { self.homes.all_cores() } else { 0 };
-        (for_keys | for_clients) & !(1 << self.id)
+        (for_keys | for_clients | std::mem::take(&mut self.flow.cores_with_victims)) & !(1 << self.id)
     }
 
     /// Returns whether keys may have to be evicted soon.
@@ -96,13 +97,13 @@ impl Core {
     pub(crate) fn look_at_process(&mut self) {
         let (resident, limit) =
             (self.engine.facts().process.rss as i64, self.engine.settings().maxmemory as i64);
-        let (facts, passing) = (&self.engine.facts().replication, &self.engine.facts().node.passing);
+        let (facts, budget) = (&self.engine.facts().replication, &self.engine.facts().node.budget);
         let backlog = facts.backlog.map_or(0, |(_, length)| length);
         let journal = facts.persistence.journal.as_ref().map_or(0, |journal| journal.buffered);
         // Evicting keys would not make any of this go sooner.
         let garbage = self.engine.keyspace.garbage_memory() as i64 * i64::from(self.active_cores());
         let waiting = (backlog + facts.queued + journal) as i64
-            + (passing.total() - passing.counted()).max(0)
+            + (budget.total() - budget.balance().counted()).max(0)
             + garbage;
         self.eviction.handle_resident(resident - waiting - bytes_of_further_cores(self.cores), limit);
         self.waste.handle_resident(resident, self.used_by_node(), waiting, &mut self.engine);
@@ -136,14 +137,25 @@ impl Core {
         self.engine.set_out_of_memory(self.system_is_short || room.is_full);
     }
 
-    /// Tells the commands and the owner of passing memory what the keys leave of the limit.
+    /// Tells the commands and the buffer budget what the keys leave of the limit.
     #[inline]
     pub(crate) fn look_at_limit(&mut self) {
-        let limit = self.engine.settings().maxmemory;
-        self.facts()
-            .node
-            .passing
-            .set_limit(limit as i64, if limit == 0 { 0 } else { self.lasting_in_node() });
+        let settings = self.engine.settings();
+        let (limit, lasting) = (settings.maxmemory, self.lasting_in_node());
+        let when_full = match settings.victims {
+            None => WhenFull::Refuses,
+            Some(_) if self.is_replica() && self.engine.config().replica_ignore_maxmemory() => {
+                WhenFull::HasNoVictims
+            }
+            Some(_) if self.engine.gates().out_of_memory && !self.eviction.elsewhere().has_victims => {
+                WhenFull::HasNoVictims
+            }
+            Some(_) => WhenFull::Evicts,
+        };
+        let limits =
+            Limits { maxmemory: limit as i64, overdraft: settings.buffer_overdraft as i64, when_full };
+        self.facts().node.budget.set_limits(limits, lasting);
+        self.engine.set_free_memory(limit as i64 - lasting, self.active_cores());
         self.engine.set_room((limit != 0).then(|| self.room_to_reserve(limit)));
     }
 

@@ -111,7 +111,7 @@ impl Core {
             commands,
             next: 0,
             reply,
-            room: Default::default(),
+            flow: Default::default(),
             highest: 0,
             reach: None,
             wait: None,

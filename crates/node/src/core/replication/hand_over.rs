@@ -21,7 +21,7 @@ pub(crate) fn is_blocked(connection: &Connection) -> bool {
             let found = table().find(batch.commands.args(batch.next));
             found.is_some_and(|(_, row)| row.flags.has(Flags::BLOCKING))
         }
-        Whereabouts::Ready | Whereabouts::Away | Whereabouts::Stopped(_) | Whereabouts::Resting(_) => false,
+        _ => false,
     }
 }
 
@@ -44,7 +44,7 @@ impl Core {
         let Some(mut batch) = self.take_answered(conn) else { return };
         let mut connection = self.connections.remove(&conn).expect("it had the batch");
         connection.take_replies(&mut batch);
-        connection.leaves = true;
+        connection.whereabouts = Whereabouts::HandedOver;
         if connection.big.is_some() {
             // No replica sends a huge value behind PSYNC.
             self.end_connection(&mut connection);

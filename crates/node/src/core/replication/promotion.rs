@@ -48,7 +48,7 @@ impl Core {
             self.connections.values().filter(|connection| self.roles.promotion.strands(connection));
         for conn in stranded.map(|connection| connection.id).collect::<Vec<_>>() {
             let Some(mut connection) = self.connections.remove(&conn) else { continue };
-            connection.close_after_replies = true;
+            connection.stage.close_after_replies();
             self.put_back(connection);
         }
     }

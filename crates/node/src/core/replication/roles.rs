@@ -19,6 +19,7 @@ use crate::core::Core;
 use crate::message::{Batch, Cut};
 use crate::plain;
 use crate::wait::{Event, Queue};
+use commands::budget::Use;
 use commands::facts::{FailoverState, ReplicationFacts};
 use commands::{CommandError, Session};
 use engine::{BusLoad, Gates, Loading, SyncGate};
@@ -248,13 +249,9 @@ impl Core {
     /// Holds writes back while the log waits for too long to be read.
     pub(crate) fn look_at_log(&mut self) {
         let (kept, node) = (self.engine.log.kept(), &self.engine.facts().node);
-        let (most, has_too_many_posted) = match self.has_memory_limit() {
-            true => (
-                node.passing.most_in_backlog().min(node.scale.of(LOG_KEPT)),
-                node.passing.has_too_many_posted(),
-            ),
-            false => (node.scale.of(LOG_KEPT), false),
-        };
+        let in_backlog = node.budget.balance().most_in_backlog();
+        let most = in_backlog.min(node.scale.of(LOG_KEPT));
+        let has_too_many_posted = node.budget.held(Use::Posted) as usize > in_backlog;
         let is_long = self.roles.log_is_behind
             || has_too_many_posted
             || kept > if self.roles.log_is_long { most / 2 } else { most };
@@ -265,7 +262,7 @@ impl Core {
             let (id, bytes) = (self.id(), self.engine.facts().node.scale.of(LOG_A_TURN / 8));
             let has_left = |batch: &Batch| {
                 let connection = self.connections.get(&batch.conn).filter(|_| batch.origin == id);
-                connection.is_some_and(|connection| connection.gone || connection.half_closed)
+                connection.is_some_and(|connection| connection.stage.has_left())
             };
             self.parked.bring_short_forward(Queue::Gate, bytes, has_left);
         }

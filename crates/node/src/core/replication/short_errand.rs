@@ -62,5 +62,6 @@ impl Core {
             || self.has_leavers()
             || self.eviction.needs_others()
             || self.clients.needs_others()
+            || self.flow.cores_with_victims != 0
     }
 }

@@ -276,7 +276,7 @@ impl Log {
 
     /// Tells the cores whether too much of the log waits for a busy core or for the disk. Then writes wait as well.
     pub fn tell_whether_behind(&self) {
-        let most = self.env.node.passing.most_in_backlog();
+        let most = self.env.node.budget.balance().most_in_backlog();
         self.env.lines.set_log_behind(self.stream().is_behind(most) || self.storage.get().is_behind());
     }
 

@@ -90,7 +90,8 @@ impl Storage {
 
     /// Returns whether more waits to be written than clients may add to.
     pub fn is_behind(&self) -> bool {
-        self.with_appender(|aof| aof.is_behind(self.env.node.passing.most_in_backlog())).unwrap_or(false)
+        self.with_appender(|aof| aof.is_behind(self.env.node.budget.balance().most_in_backlog()))
+            .unwrap_or(false)
     }
 
     /// Returns whether a stream from another node has to wait for the disk. An AOF that fails is given up instead, and rewritten.

@@ -1,18 +1,28 @@
-//! Passing memory under `maxmemory`: who waits for room, who is closed, and what it costs the keys.
+//! The buffer budget: who waits for memory, who is closed, and what it costs the keys.
 
 use crate::harness::{brief, key_of, Node};
-use commands::passing::{Claim, Passing, Use};
+use commands::budget::{Budget, Buffers, Claim, Holding, Overdrawn, Use};
 use node::{ConnId, Output};
 use std::sync::Arc;
 
 /// The bytes of each list, about, and of its reply.
 const LIST: usize = 500_000;
 
+/// Returns a node in a container that leaves it an overdraft of 64 MB.
+fn small_node(cores: u8, directives: &[&str]) -> Node {
+    let mut node = Node::started_with(cores, None, directives);
+    let mut config = node.cores[0].config().clone();
+    config.set_usable_memory(config.maxmemory() + (192 << 20));
+    let config = Arc::new(config);
+    (0..cores).for_each(|core| node.configure(core, &config));
+    node.shares_memory = true;
+    node
+}
+
 /// Returns a node with a limit of 16 MB, and with the list `a` on core 0 and the list `b` on its last core.
 fn with_lists(cores: u8, directives: &[&str]) -> (Node, [String; 2]) {
     let limit = ["--maxmemory", "16mb", "--maxmemory-policy", "allkeys-lru"];
-    let mut node = Node::started_with(cores, None, &[&limit, directives].concat());
-    node.shares_memory = true;
+    let mut node = small_node(cores, &[&limit, directives].concat());
     let (lists, element) = ([key_of(0, "a"), key_of(1, "b")], "x".repeat(LIST / 50));
     for list in &lists {
         (0..50).for_each(|_| drop(node.ask(0, &["RPUSH", list, &element])));
@@ -20,15 +30,52 @@ fn with_lists(cores: u8, directives: &[&str]) -> (Node, [String; 2]) {
     (node, lists)
 }
 
-fn passing(node: &Node) -> Arc<Passing> {
-    Arc::clone(&node.cores[0].facts().node.passing)
+fn budget(node: &Node) -> Arc<Budget> {
+    Arc::clone(&node.cores[0].facts().node.budget)
 }
 
-/// Takes all room and the reserve, as other clients would.
-fn take_all_room(node: &Node) -> Claim {
-    let (mut claim, passing) = (Claim::default(), passing(node));
-    claim.hold(&passing, Use::Travelling, (passing.room() + passing.most() / 8) as usize);
-    claim
+/// Takes so much that large replies have this `room`, as two slow readers would that cannot be closed.
+fn leave_room(node: &Node, room: i64) -> [Holding; 2] {
+    let replies = (budget(node).balance().room_for_replies() - room) as usize;
+    // The larger of the two does not count.
+    [(); 2].map(|()| {
+        let mut holding = Holding::default();
+        holding.hold(&budget(node), Buffers { replies, ..Buffers::default() });
+        holding
+    })
+}
+
+/// Leaves nothing to large replies. Medium ones still fit.
+fn overdraw(node: &Node) -> [Holding; 2] {
+    leave_room(node, -12 << 20)
+}
+
+/// Leaves nothing to any long reply.
+fn take_all_room(node: &Node) -> [Holding; 2] {
+    leave_room(node, -17 << 20)
+}
+
+/// Plays so many ticks, each a tenth of a second after the last.
+fn pass_ticks(node: &mut Node, ticks: usize) {
+    for _ in 0..ticks {
+        node.pass_ms(100);
+        node.play_ticks(1);
+    }
+}
+
+/// Lets a new client of a core send so many megabytes of a value that has 400.
+fn upload(node: &mut Node, core: u8, megabytes: usize) -> u64 {
+    let client = node.connect(core);
+    node.receive(client, b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$419430400\r\n");
+    let is_asked = |output: &mut Output| matches!(output, Output::ReceiveBig { conn, whole, .. } if conn.0 == u64::from(client) && *whole <= megabytes << 20);
+    while let Some(Output::ReceiveBig { conn, mut received, whole }) = {
+        let mut asked = node.outputs.extract_if(.., is_asked);
+        asked.next()
+    } {
+        received.resize(whole, b'x');
+        node.play(core, |core| core.handle_big_received(conn, received));
+    }
+    client.into()
 }
 
 fn send(node: &mut Node, client: u8, text: &str) {
@@ -77,18 +124,16 @@ fn a_long_read_waits_for_room_and_short_commands_do_not() {
         let request = format!("{reads}LPOP {a}\r\nLPUSH {a} {}\r\n", "x".repeat(LIST / 50));
         send(&mut node, 0, &request);
         let expected = node.replies(0);
-        let (others, pass) = (take_all_room(&node), passing(&node).take_pass());
+        let others = take_all_room(&node);
         send(&mut node, 0, &request);
         let mut replies = node.replies(0);
         assert!(replies.len() < 100, "{}", brief(&replies));
         assert_eq!(node.ask(1, &["LLEN", &a]), ":50\r\n");
-        // One client at a time goes on without room.
-        drop(pass);
+        drop(others);
         run(&mut node);
         replies.extend(node.replies(0));
         assert!(replies == expected && expected.len() > 2 * LIST, "{cores} cores: {}", brief(&replies));
-        drop(others);
-        assert!(passing(&node).total() == 0 && passing(&node).take_pass().is_some());
+        assert_eq!((budget(&node).total(), budget(&node).line.first()), (0, u64::MAX));
     }
 }
 
@@ -98,11 +143,11 @@ fn a_pipeline_stops_while_its_replies_are_unread() {
         let (mut node, [a, b]) = with_lists(cores, &[]);
         node.reads = false;
         send(&mut node, 0, &format!("LRANGE {a} 0 -1\r\n{between}LRANGE {b} 0 -1\r\n").repeat(20));
-        assert!((1 << 20..6 << 20).contains(&passing(&node).total()), "{}", passing(&node).total());
+        assert!((1 << 20..6 << 20).contains(&budget(&node).total()), "{}", budget(&node).total());
         node.reads = true;
         node.play(0, |core| core.handle_sent(ConnId(0), None));
         run(&mut node);
-        assert_eq!(passing(&node).total(), 0);
+        assert_eq!(budget(&node).total(), 0);
         assert!(node.replies(0).len() > 30 * LIST);
         assert_eq!(node.ask(0, &["INCR", "n"]), if between.is_empty() { ":1\r\n" } else { ":21\r\n" });
     }
@@ -145,50 +190,144 @@ fn a_transaction_that_outgrows_the_output_limit_is_done_and_its_client_closed() 
 }
 
 #[test]
-fn a_large_value_stays_in_its_socket_until_there_is_room() {
-    let (mut node, _) = with_lists(1, &[]);
-    let is_asked =
-        |node: &Node| node.outputs.iter().any(|output| matches!(output, Output::ReceiveBig { .. }));
-    let (others, _pass) = (take_all_room(&node), passing(&node).take_pass());
-    send(&mut node, 0, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\nx");
-    assert!(!is_asked(&node) && node.outputs.iter().any(|output| matches!(output, Output::PauseReceive(_))));
-    drop(others);
-    run(&mut node);
-    assert!(is_asked(&node) && passing(&node).total() > 1_000_000);
-}
-
-#[test]
-fn a_value_that_is_announced_and_never_sent_costs_no_keys_and_not_for_long() {
-    let (mut node, _) = with_lists(1, &[]);
-    send(&mut node, 0, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$400000000\r\nx");
-    node.play_ticks(50);
-    assert_eq!((node.cores[0].keys(), is_closed(&node, 0)), (2, false));
-    node.play_ticks(60);
-    assert_eq!((node.cores[0].keys(), is_closed(&node, 0), passing(&node).total()), (2, true, 0));
-}
-
-#[test]
-fn a_client_that_reads_nothing_is_closed_when_another_waits_for_its_memory() {
-    let (mut node, [a, _]) = with_lists(1, &[]);
+fn input_does_not_wait_for_other_clients() {
+    let (mut node, _) = with_lists(1, &["--maxmemory", "256mb"]);
     let _others = take_all_room(&node);
-    node.reads = false;
-    (0..2).for_each(|client| send(&mut node, client, &format!("LRANGE {a} 0 -1\r\n")));
-    for _ in 0..100 {
-        node.moved.1 += 1;
-        node.play_ticks(1);
-    }
-    assert!(!is_closed(&node, 0), "it reads, however slowly");
-    node.reads = true;
-    node.play_ticks(25);
-    run(&mut node);
-    assert!(is_closed(&node, 0) && node.replies(1).len() > LIST);
+    (0..10).for_each(|_| _ = upload(&mut node, 0, 1));
+    assert_eq!(node.ask(0, &["SET", "page", &"x".repeat(200_000)]), "+OK\r\n");
+    assert!(!node.outputs.iter().any(|output| matches!(output, Output::PauseReceive(_) | Output::Close(_))));
 }
 
-/// Takes twice the room, as slow readers of huge replies would.
-fn overdraw(node: &Node) -> Claim {
-    let (mut claim, passing) = (Claim::default(), passing(node));
-    claim.hold(&passing, Use::Replies, 2 * passing.most() as usize);
-    claim
+/// Returns a cache of 64 MB that is full of keys of 10 KB, and how many these are.
+fn full_cache(cores: u8) -> (Node, usize) {
+    let mut node = small_node(cores, &["--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru"]);
+    (0..8_000).for_each(|at| drop(node.ask(0, &["SET", &at.to_string(), &"x".repeat(10_000)])));
+    let keys = keys(&node);
+    (node, keys)
+}
+
+fn keys(node: &Node) -> usize {
+    node.cores.iter().map(|core| core.keys()).sum()
+}
+
+#[test]
+fn a_value_costs_keys_as_far_as_it_has_come_and_a_quarter_at_most() {
+    let (mut node, before) = full_cache(1);
+    let announced = upload(&mut node, 0, 0);
+    pass_ticks(&mut node, 700);
+    assert!(keys(&node) >= before - 2 && !is_closed(&node, announced));
+    let huge = upload(&mut node, 0, 64);
+    pass_ticks(&mut node, 500);
+    assert!((before * 70 / 100..before * 80 / 100).contains(&keys(&node)) && !is_closed(&node, huge));
+    pass_ticks(&mut node, 110);
+    assert!(is_closed(&node, huge), "it has stood still above the hard limit for a minute");
+}
+
+#[test]
+fn the_hard_limit_closes_the_largest_upload_but_one_on_any_core() {
+    let (mut node, _) = full_cache(2);
+    let uploads = [(0, 64), (1, 16), (0, 8), (0, 8), (0, 8), (0, 1), (0, 1), (0, 1)]
+        .map(|(core, mb)| upload(&mut node, core, mb));
+    run(&mut node);
+    assert_eq!(
+        uploads.map(|it| is_closed(&node, it)),
+        [false, true, false, false, false, false, false, false]
+    );
+}
+
+#[test]
+fn a_full_cache_takes_a_transaction_that_an_empty_one_takes() {
+    let (mut node, _) = full_cache(2);
+    let sets: String = (0..5_000).map(|at| format!("SET row{at} {}\r\n", "v".repeat(10_000))).collect();
+    send(&mut node, 0, &format!("MULTI\r\n{sets}EXEC\r\n"));
+    node.settle();
+    assert!(node.text(0).ends_with(&format!("*5000\r\n{}", "+OK\r\n".repeat(5_000))));
+}
+
+/// Has slow readers fill a cache's budget with replies of 10 MB, and one more wait. `read` is their command. Returns those that hold.
+fn crowd(node: &mut Node, read: &[&str]) -> Vec<u64> {
+    node.reads = false;
+    let mut clients = Vec::new();
+    loop {
+        let (client, before) = (node.connect(0), budget(node).total());
+        node.ask(client, read);
+        if budget(node).total() == before {
+            return clients;
+        }
+        clients.push(client.into());
+    }
+}
+
+#[test]
+fn a_client_that_stands_still_is_closed_only_when_nothing_else_ends_a_wait() {
+    let (mut node, _) = with_lists(1, &[]);
+    node.ask(0, &["RPUSH", "long", &"x".repeat(10 << 20)]);
+    node.reads = false;
+    node.ask(1, &["HSET", "h", "f", &"x".repeat(200_000)]);
+    node.ask(1, &["HGET", "h", "f"]);
+    let holders = crowd(&mut node, &["LRANGE", "long", "0", "-1"]);
+    for _ in 0..20 {
+        node.moved.1 += 1;
+        pass_ticks(&mut node, 90);
+    }
+    assert!(!holders.iter().any(|it| is_closed(&node, *it)), "they read, however slowly");
+    pass_ticks(&mut node, 20);
+    assert!(holders.iter().any(|it| is_closed(&node, *it)) && budget(&node).line.first() == u64::MAX);
+    pass_ticks(&mut node, 1_000);
+    let waiter = holders.last().expect("some hold") + 1;
+    assert!(!is_closed(&node, waiter) && !is_closed(&node, 1), "nobody waits for their memory");
+}
+
+#[test]
+fn popped_data_has_a_minute() {
+    let (mut node, _) = with_lists(1, &[]);
+    node.ask(0, &["SET", "job", &"x".repeat(5 << 20)]);
+    let script = "redis.call('INCR', 'taken') return {redis.call('GET', 'job') .. ''}";
+    let holders = crowd(&mut node, &["EVAL", script, "0"]);
+    pass_ticks(&mut node, 590);
+    assert!(!holders.iter().any(|it| is_closed(&node, *it)));
+    pass_ticks(&mut node, 20);
+    assert!(holders.iter().any(|it| is_closed(&node, *it)));
+}
+
+#[test]
+fn busy_workers_of_a_full_queue_keep_their_jobs_and_hold_producers_back() {
+    let (mut node, job) = (small_node(1, &["--maxmemory", "100mb"]), "j".repeat(4 << 20));
+    let fill = |node: &mut Node| {
+        (0..).take_while(|_| node.ask(0, &["LPUSH", "jobs", &job]).starts_with(':')).count()
+    };
+    let jobs = fill(&mut node);
+    node.reads = false;
+    for _ in 0..jobs {
+        let worker = node.connect(0);
+        node.ask(worker, &["BRPOP", "jobs", "0"]);
+    }
+    node.reads = true;
+    pass_ticks(&mut node, 1_000);
+    assert!(jobs > 20 && keys(&node) == 0 && fill(&mut node) == 0);
+    assert!(!node.outputs.iter().any(|output| matches!(output, Output::Close(_))));
+}
+
+#[test]
+fn workers_drain_a_queue_that_has_filled_the_node() {
+    for (cores, bytes, at_once) in [(1, 100, 50), (1, 20_000, 1), (2, 20_000, 50), (2, 210_000, 1)] {
+        let (mut node, mut pushes) = (small_node(cores, &["--maxmemory", "8mb"]), Vec::new());
+        (0..at_once)
+            .for_each(|_| commands::write_command(&mut pushes, ["LPUSH", "waiting", &"j".repeat(bytes)]));
+        let mut refusals = 0;
+        while refusals < 5 {
+            node.play(0, |core| core.handle_received(ConnId(0), &pushes));
+            node.play_ticks(1);
+            refusals += node.text(0).matches("-OOM").take(1).count();
+        }
+        assert!(
+            node.ask(1, &["BLMOVE", "waiting", "active", "RIGHT", "LEFT", "1"]).starts_with('$'),
+            "{bytes}"
+        );
+        if bytes > 100 {
+            assert_eq!(node.ask(1, &["HSET", "job", "state", "active"]), ":1\r\n", "{bytes}");
+        }
+    }
 }
 
 #[test]
@@ -208,19 +347,21 @@ fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn()
         let (mut node, [a, _]) = with_lists(cores, &[]);
         node.ask(0, &["SET", &text, &huge]);
         node.ask(0, &["RPUSH", &queue, &huge, &huge]);
+        let mut replaced = Claim::default();
+        replaced.hold(&budget(&node), Use::Shared, 9 << 20);
+        budget(&node).handle_replaced(9 << 20);
         let others = overdraw(&node);
-        passing(&node).long_kinds().handle_orphaned(50 << 20);
+        assert_eq!(budget(&node).balance().overdrawn(), Overdrawn::Large);
         send(&mut node, 0, request);
         assert!(node.replies(0).len() > huge.len(), "nothing is known of {request}");
         send(&mut node, 0, request);
         assert!(node.replies(0).len() < 100, "{cores} cores: {request}");
 
-        let _pass = passing(&node).take_pass();
         assert_eq!(node.ask(1, &["EVAL", "return 7", "0"]), ":7\r\n");
         send(&mut node, 1, "MULTI\r\nSET k v\r\nGET k\r\nEXEC\r\n");
         assert!(node.text(1).ends_with("+OK\r\n$1\r\nv\r\n"));
         send(&mut node, 1, &format!("LRANGE {a} 0 -1\r\n"));
-        assert!(node.replies(1).len() > LIST, "a modest read has the reserve");
+        assert!(node.replies(1).len() > LIST, "a medium read goes on");
         send(&mut node, 1, &format!("BLPOP {other} {} 0.1\r\n", key_of(1, "none")));
         node.pass_ms(200);
         run(&mut node);
@@ -233,21 +374,16 @@ fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn()
 }
 
 #[test]
-fn slow_readers_are_closed_when_ever_new_scripts_overdraw_the_room() {
+fn slow_readers_of_ever_new_scripts_are_closed_at_the_hard_limit() {
     let (mut node, _) = with_lists(2, &[]);
-    let (_others, _pass) = (take_all_room(&node), passing(&node).take_pass());
     node.reads = false;
-    for client in 0..2 {
-        send(&mut node, client, &format!("EVAL \"return string.rep('{client}', 15000000)\" 0\r\n"));
+    for script in 0..12 {
+        let client = node.connect(script % 2);
+        send(&mut node, client, &format!("EVAL \"return string.rep('x', 15000000 + {script})\" 0\r\n"));
+        assert!(budget(&node).total() < 100 << 20);
     }
     node.reads = true;
-    assert_eq!(node.ask(2, &["EVAL", "return 7", "0"]), "");
-    for _ in 0..30 {
-        node.moved.1 += 1;
-        node.play_ticks(1);
-    }
-    assert!(is_closed(&node, 0) && is_closed(&node, 1));
-    assert_eq!(node.text(2), ":7\r\n");
+    assert_eq!(node.ask(2, &["EVAL", "return 7", "0"]), ":7\r\n");
 }
 
 #[test]
@@ -267,7 +403,7 @@ fn replies_keep_few_old_versions_of_a_string_alive() {
     node.ask(0, &["SET", &text, &"x".repeat(3 << 20)]);
     node.reads = false;
     send(&mut node, 0, &changes);
-    assert!(passing(&node).total() < 8 << 20);
+    assert!(budget(&node).total() < 8 << 20);
     send(&mut node, 1, &format!("MULTI\r\n{changes}EXEC\r\n"));
     assert!(is_closed(&node, 1));
     send(&mut node, 2, &format!("MULTI\r\nINCR n\r\n{}EXEC\r\n", format!("GET {text}\r\n").repeat(30)));
@@ -288,10 +424,10 @@ fn a_message_counts_once_and_stuck_subscribers_go_before_the_keys() {
         node.play_ticks(1);
     };
     publish(&mut node, 10);
-    assert!((8 << 20..11 << 20).contains(&passing(&node).held(Use::Unsent)));
-    publish(&mut node, 50);
+    assert!((8 << 20..11 << 20).contains(&budget(&node).held(Use::Replies)));
+    publish(&mut node, 80);
     assert!((1..4).all(|client| is_closed(&node, client)) && !is_closed(&node, 0));
-    assert_eq!((node.cores[0].keys() + node.cores[1].keys(), passing(&node).total()), (2, 0));
+    assert_eq!((node.cores[0].keys() + node.cores[1].keys(), budget(&node).total()), (2, 0));
 }
 
 #[test]
@@ -306,7 +442,7 @@ fn a_slow_reader_gets_no_copy_of_its_backlog_when_a_send_ends_beside_a_new_push(
             core.handle_received(ConnId(0), request.as_bytes());
             core.handle_sent(ConnId(1), None);
         });
-        assert!(passing(&node).held(Use::Unsent) > 1 << 20, "{verb}");
+        assert!(budget(&node).held(Use::Replies) > 1 << 20, "{verb}");
     }
 }
 
@@ -314,8 +450,7 @@ fn a_slow_reader_gets_no_copy_of_its_backlog_when_a_send_ends_beside_a_new_push(
 fn a_client_that_writes_before_it_reads_gets_room_for_its_commands() {
     let (mut node, _) = with_lists(1, &[]);
     node.ask(0, &["SET", "page", &"x".repeat(10_000)]);
-    let mut others = Claim::default();
-    others.hold(&passing(&node), Use::Replies, passing(&node).most() as usize / 2);
+    let others = leave_room(&node, 10 << 20);
     node.reads = false;
     let piece = "GET page\r\n".repeat(10_000);
     for _ in 0..20 {
@@ -330,7 +465,7 @@ fn a_client_that_writes_before_it_reads_gets_room_for_its_commands() {
         assert_eq!(pauses, resumes, "it can write on");
     }
     drop(others);
-    assert!(passing(&node).total() < 4 << 20, "the replies would take 2 GB");
+    assert!(budget(&node).total() < 4 << 20, "the replies would take 2 GB");
 }
 
 #[test]
@@ -347,14 +482,13 @@ fn a_transaction_shows_each_of_its_keys_and_all_that_it_removes() {
     for (cores, read) in
         [(1, "LRANGE q# 0 -1\r\n"), (2, "LRANGE q# 0 -1\r\nDEL q#\r\n"), (1, "LPOP q# 1\r\nLPOP q# 1\r\n")]
     {
-        let mut node = Node::started_with(cores, None, &["--maxmemory", "66mb"]);
-        node.shares_memory = true;
+        let mut node = small_node(cores, &["--maxmemory", "66mb"]);
         let element = "x".repeat(1_000_000);
         (0..2 * LISTS).for_each(|at| {
             assert!(node.ask(0, &["RPUSH", &format!("q{}", at / 2), &element]).starts_with(':'))
         });
         node.play_ticks(1);
-        assert!(passing(&node).most() < 50_000_000);
+        assert!(budget(&node).balance().most() < 50_000_000);
         let reads: String = (0..LISTS).map(|list| read.replace('#', &list.to_string())).collect();
         send(&mut node, 0, &format!("MULTI\r\n{reads}EXEC\r\n"));
         assert!(node.replies(0).len() > 2 * LISTS * element.len(), "{read}");
@@ -362,14 +496,20 @@ fn a_transaction_shows_each_of_its_keys_and_all_that_it_removes() {
 }
 
 #[test]
-fn a_client_that_reads_large_values_without_a_pause_lets_others_have_the_pass() {
-    let (mut node, [a, _]) = with_lists(1, &[]);
-    let _others = take_all_room(&node);
+fn large_reads_of_all_cores_take_turns() {
+    let (mut node, [a, _]) = with_lists(2, &[]);
+    node.ask(0, &["RPUSH", &a, &"x".repeat(4 << 20)]);
+    let mut little = Claim::default();
+    little.hold(
+        &budget(&node),
+        Use::Replies,
+        budget(&node).balance().room_for_replies() as usize + (20 << 20),
+    );
     let read = format!("LRANGE {a} 0 -1\r\n");
-    node.receive(0, read.repeat(100).as_bytes());
+    node.receive(0, read.repeat(30).as_bytes());
     node.receive(1, read.as_bytes());
     (0..20).for_each(|_| _ = node.step());
-    assert!(node.replies(1).len() > LIST && node.replies(0).len() < 50 * LIST);
+    assert!(node.replies(1).len() > 4 << 20 && node.replies(0).len() < 100 << 20);
 }
 
 #[test]
@@ -381,13 +521,13 @@ fn a_divided_pipeline_counts_its_big_values() {
     }
     node.play(0, |core| request.chunks(150_000).for_each(|piece| core.handle_received(ConnId(0), piece)));
     run(&mut node);
-    assert_eq!((node.text(0).as_str(), passing(&node).total()), ("+OK\r\n+OK\r\n", 0));
+    assert_eq!((node.text(0).as_str(), budget(&node).total()), ("+OK\r\n+OK\r\n", 0));
 }
 
 #[test]
 fn a_transaction_shows_a_large_key_in_parts_before_it_deletes_it() {
     const PARTS: usize = 60;
-    let (mut node, element) = (Node::started_with(1, None, &["--maxmemory", "66mb"]), "x".repeat(1_000_000));
+    let (mut node, element) = (small_node(1, &["--maxmemory", "66mb"]), "x".repeat(1_000_000));
     (0..PARTS).for_each(|_| assert!(node.ask(0, &["RPUSH", "q", &element]).starts_with(':')));
     let reads: String = (0..PARTS).map(|at| format!("LRANGE q {at} {at}\r\n")).collect();
     send(&mut node, 0, &format!("MULTI\r\n{reads}DEL q\r\nEXEC\r\n"));
@@ -398,9 +538,9 @@ fn a_transaction_shows_a_large_key_in_parts_before_it_deletes_it() {
 fn a_transaction_shows_all_that_it_moves_and_a_sort_all_that_it_reaches() {
     const JOBS: usize = 4_000;
     let job = "x".repeat(15_000);
-    let mut node = Node::started_with(1, None, &["--maxmemory", "72mb"]);
+    let mut node = small_node(1, &["--maxmemory", "72mb"]);
     (0..JOBS).for_each(|_| assert!(node.ask(0, &["RPUSH", "q", &job]).starts_with(':')));
-    assert!(passing(&node).most() < 50_000_000);
+    assert!(budget(&node).balance().most() < 50_000_000);
     send(&mut node, 0, &format!("MULTI\r\n{}EXEC\r\nDEL r\r\n", "LMOVE q r LEFT RIGHT\r\n".repeat(JOBS)));
     assert!(node.replies(0).len() > JOBS * job.len());
     for id in (0..JOBS).map(|id| id.to_string()) {
@@ -427,7 +567,7 @@ fn watched_keys_cost_no_keys_and_are_bounded() {
     assert_eq!(node.cores[0].keys(), 2);
     assert_eq!(watch(&mut node, "b"), "-ERR the transaction is too long\r\n");
     send(&mut node, 0, "MULTI\r\nINCR n\r\nEXEC\r\n");
-    assert_eq!((node.text(0).as_str(), passing(&node).total()), ("+OK\r\n+QUEUED\r\n*-1\r\n", 0));
+    assert_eq!((node.text(0).as_str(), budget(&node).total()), ("+OK\r\n+QUEUED\r\n*-1\r\n", 0));
 }
 
 #[test]
@@ -445,13 +585,25 @@ fn a_script_that_publishes_more_than_the_room_ends_well_and_closes_who_misses_a_
 }
 
 #[test]
-fn reads_of_a_huge_string_wait_only_when_replies_keep_replaced_ones_alive() {
-    let (mut node, huge) = (with_lists(1, &[]).0, "x".repeat(4 << 20));
+fn slow_readers_of_a_string_cost_nothing_until_it_is_replaced() {
+    let (mut node, huge) = (with_lists(1, &[]).0, "x".repeat(8 << 20));
     node.ask(0, &["SET", "text", &huge]);
-    let _others = overdraw(&node);
-    (0..3).for_each(|_| assert!(node.ask(1, &["GET", "text"]).len() > huge.len()));
-    (0..2).for_each(|_| assert!(node.ask(0, &["GETSET", "text", &huge]).len() > huge.len()));
-    assert_eq!([0, 1].map(|client| node.ask(client, &["GET", "text"]).is_empty()), [false, true]);
+    let read = |node: &mut Node| {
+        let client = node.connect(0);
+        // The harness keeps no reply that is not read, so a second one waits behind the first.
+        node.reads = false;
+        node.ask(client, &["PING"]);
+        node.ask(client, &["GET", "text"]);
+        node.reads = true;
+    };
+    (0..50).for_each(|_| read(&mut node));
+    assert_eq!(budget(&node).total(), 0);
+    for _ in 0..50 {
+        node.ask(0, &["SET", "text", &huge]);
+        read(&mut node);
+    }
+    assert!((32 << 20..80 << 20).contains(&budget(&node).total()), "{}", budget(&node).total());
+    assert!(!node.outputs.iter().any(|output| matches!(output, Output::Close(_))));
 }
 
 #[test]
@@ -460,61 +612,39 @@ fn a_wait_for_many_keys_is_counted_and_bounded() {
     let keys: Vec<String> = (0..30_000).map(|at| at.to_string()).collect();
     let pop: Vec<&str> = ["BLPOP"].into_iter().chain(keys.iter().map(String::as_str)).chain(["0"]).collect();
     assert_eq!(node.ask(0, &pop), "");
-    assert!(passing(&node).counted() > 6 << 20);
+    assert!(budget(&node).balance().counted() > 6 << 20);
     assert!(node.ask(1, &pop).starts_with("-OOM"));
     send(&mut node, 1, "RPUSH 7 job\r\n");
-    assert!(node.text(0).ends_with("job\r\n") && passing(&node).total() == 0);
+    assert!(node.text(0).ends_with("job\r\n") && budget(&node).total() == 0);
 }
 
 #[test]
-fn pipelines_that_are_written_whole_take_turns_when_they_do_not_fit_together() {
-    let (mut node, [a, _]) = with_lists(1, &[]);
-    let (_others, pass) = (take_all_room(&node), passing(&node).take_pass());
+fn a_pipeline_that_is_never_read_ends_at_the_hard_limit() {
+    let (mut node, _) = with_lists(1, &[]);
     node.reads = false;
-    send(&mut node, 0, &format!("LINDEX {a} 0\r\n").repeat(10_000));
-    let is_resumed_within = |node: &mut Node, ticks| {
-        for _ in 0..ticks {
-            node.pass_ms(100);
-            node.play_ticks(1);
-        }
-        node.outputs.iter().any(|output| matches!(output, Output::ResumeReceive(_)))
-    };
-    assert!(!is_resumed_within(&mut node, 150) && !is_closed(&node, 0));
-    drop(pass);
-    assert!(is_resumed_within(&mut node, 5));
+    let piece = format!("ECHO {}\r\n", "x".repeat(10_000)).repeat(100);
+    let pieces = (0..200).take_while(|_| {
+        node.moved.0 += piece.len() as u64;
+        node.receive(0, piece.as_bytes());
+        pass_ticks(&mut node, 2);
+        !is_closed(&node, 0)
+    });
+    assert!((60..100).contains(&pieces.count()));
 }
 
 #[test]
-fn a_modest_read_does_not_wait_behind_many_huge_ones() {
-    const CLIENTS: u64 = 40;
+fn a_medium_read_does_not_wait_behind_many_large_ones() {
     let (mut node, [a, b]) = with_lists(1, &[]);
     node.ask(0, &["RPUSH", &b, &"x".repeat(4 << 20)]);
-    let (mut others, _pass) = (take_all_room(&node), passing(&node).take_pass());
-    for conn in (2..CLIENTS).map(ConnId) {
-        node.play(0, |core| {
-            core.handle_accepted(conn, "test:1".into(), "test:1".into(), true, None);
-            core.handle_received(conn, format!("LRANGE {b} 0 -1\r\n").as_bytes());
-        });
-    }
+    let others = take_all_room(&node);
+    let large: Vec<u8> = (0..40).map(|_| node.connect(0)).collect();
+    large.iter().for_each(|&client| drop(node.ask(client, &["LRANGE", &b, "0", "-1"])));
     send(&mut node, 0, &format!("LRANGE {a} 0 -1\r\n"));
     assert!(node.replies(0).is_empty());
-    others.hold(&passing(&node), Use::Travelling, passing(&node).most() as usize);
-    run(&mut node);
-    assert!(node.replies(0).len() > LIST && node.replies(2).is_empty());
-}
-
-#[test]
-fn a_client_that_has_waited_for_room_is_not_idle() {
-    let (mut node, _) = with_lists(1, &["--timeout", "5"]);
-    let (others, _pass) = (take_all_room(&node), passing(&node).take_pass());
-    send(&mut node, 0, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\nx");
-    node.pass_ms(1_000);
-    run(&mut node);
-    node.pass_ms(10_000);
     drop(others);
+    let _others = overdraw(&node);
     run(&mut node);
-    node.play_ticks(20);
-    assert!(!is_closed(&node, 0));
+    assert!(node.replies(0).len() > LIST && node.replies(large[0]).is_empty());
 }
 
 #[test]
@@ -523,7 +653,7 @@ fn tours_that_are_admitted_together_wait_for_room_one_by_one() {
     for cores in [1, 2] {
         let (mut node, _) = with_lists(cores, &[]);
         (0..100).for_each(|at| drop(node.ask(0, &["SET", &format!("{at:010000}"), "v"])));
-        let others = overdraw(&node);
+        let others = take_all_room(&node);
         node.turn(0, |core| {
             for conn in (4..CLIENTS).map(ConnId) {
                 core.handle_accepted(conn, "test:1".into(), "test:1".into(), true, None);

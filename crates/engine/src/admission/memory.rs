@@ -1,0 +1,52 @@
+//! Which commands get `OOM`. Workers have to be able to drain a queue that has filled the node.
+//!
+//! 1. A node without eviction refuses a write that would take it above `maxmemory`. The write has to leave as much free as it brings,
+//!    so that the small writes of a worker fit afterwards.
+//! 2. A command that only moves an element to another list also runs a little above `maxmemory`.
+
+use super::Request;
+use crate::Engine;
+use commands::table::Trait;
+
+/// With fewer free bytes, the writes of one turn could fill the node, so each is looked at.
+const NEARLY_FULL: i64 = 16 << 20;
+/// The most bytes that rule 1 asks for. The buffer budget counts the arguments of a larger command.
+const MOST_NEEDED: usize = 1 << 20;
+/// Rule 2 holds up to one of so many parts of `maxmemory` above it.
+const LEEWAY: i64 = 64;
+
+/// What the keys left of `maxmemory` when the core has last looked.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FreeMemory {
+    bytes: i64,
+    /// What the keys of this core took then.
+    own_bytes: i64,
+    /// How many cores may be taking memory at this moment.
+    pub active_cores: u8,
+}
+
+impl Engine {
+    /// Sets how many bytes the keys of the node leave of `maxmemory`. So many `active_cores` may be using them up.
+    #[inline]
+    pub fn set_free_memory(&mut self, bytes: i64, active_cores: u8) {
+        self.free_memory = FreeMemory { bytes, own_bytes: self.keyspace.own_memory(), active_cores };
+        self.gates.is_nearly_full = self.settings.maxmemory != 0
+            && self.settings.victims.is_none()
+            && !self.facts.replication.is_replica
+            && bytes - self.facts.node.budget.balance().counted() < NEARLY_FULL;
+    }
+
+    /// Returns whether a command that needs memory is refused, on a node that is full or nearly so.
+    #[cold]
+    pub(super) fn lacks_memory(&self, request: &Request<'_>) -> bool {
+        let FreeMemory { bytes, own_bytes, active_cores } = self.free_memory;
+        let grown = self.keyspace.own_memory() - own_bytes;
+        let (free, limit) =
+            (bytes - grown.max(grown * i64::from(active_cores)), self.settings.maxmemory as i64);
+        if request.row.has(Trait::MovesElement) && limit != 0 {
+            return free < -limit / LEEWAY;
+        }
+        let needed = (2 * request.args.sent_len()).min(MOST_NEEDED) as i64;
+        self.gates.out_of_memory || free - self.facts.node.budget.balance().counted() < needed
+    }
+}
