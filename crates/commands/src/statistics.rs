@@ -14,6 +14,7 @@ mod recent;
 mod slot_uses;
 mod stalls;
 mod top_list;
+mod waits;
 
 pub use counters::{CommandCounters, CoreRow, DatabaseRow, Totals};
 pub use fullness::Fullness;
@@ -27,3 +28,4 @@ pub use pause::Paused;
 pub use recent::RecentSamples;
 pub use slot_uses::{is_ours, SlotUse, SlotUses};
 pub use stalls::{JobKind, Stalls};
+pub use waits::{WaitReason, WaitTimes};

@@ -7,6 +7,8 @@ use serde::Serialize;
 
 /// The most cores of a node that are read.
 const MOST_CORES: usize = 256;
+/// The most reasons to wait that are kept.
+const MOST_WAITS: usize = 32;
 
 /// The figures of a node that has answered.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -30,6 +32,8 @@ pub struct Figures {
     pub cores: Vec<Core>,
     /// How many of the first cores are active. The others are parked.
     pub active_cores: usize,
+    /// The reasons for which clients have waited since the start, beginning with the longest.
+    pub waits: Vec<Wait>,
     #[serde(skip)]
     pub signs: Signs,
 }
@@ -40,6 +44,26 @@ pub struct Lookups {
     pub hits: u64,
     pub misses: u64,
     pub evictions: u64,
+}
+
+/// For how long the clients of a node have waited for one reason, in sum.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Wait {
+    pub reason: String,
+    pub ms: u64,
+}
+
+impl Wait {
+    fn read_all(info: &Info<'_>) -> Vec<Wait> {
+        let wait = |(name, line): (&str, Info<'_>)| Wait {
+            reason: printable(name.as_bytes()),
+            ms: line.number::<u64>("usec") / 1000,
+        };
+        let mut waits: Vec<Wait> = info.named("wait_").map(wait).filter(|wait| wait.ms > 0).collect();
+        waits.sort_unstable_by(|a, b| (b.ms, &a.reason).cmp(&(a.ms, &b.reason)));
+        waits.truncate(MOST_WAITS);
+        waits
+    }
 }
 
 /// The last second of a core.
@@ -120,6 +144,7 @@ impl Figures {
                 .then(|| ["half", "now", "double", "quadruple"].map(ratio)),
             cores,
             active_cores,
+            waits: Wait::read_all(info),
             signs: Signs {
                 run_id: printable(info.text("run_id").as_bytes()),
                 databases: info.with_numbers("db").map(|(db, _)| db.into()).collect(),

@@ -34,7 +34,15 @@ impl<'a> Info<'a> {
             |(name, line): (&&str, &&'a str)| Some((name.strip_prefix(prefix)?.parse().ok()?, *line));
         let mut lines: Vec<(u32, &str)> = self.0.iter().filter_map(numbered).collect();
         lines.sort_unstable();
-        let parts = |line: &'a str| Info(line.split(',').filter_map(|part| part.split_once('=')).collect());
-        lines.into_iter().map(move |(number, line)| (number, parts(line)))
+        lines.into_iter().map(|(number, line)| (number, Info::of_parts(line)))
+    }
+
+    /// Returns the lines whose names have a prefix, each with the rest of its name, in any order.
+    pub fn named(&self, prefix: &'a str) -> impl Iterator<Item = (&'a str, Info<'a>)> + '_ {
+        self.0.iter().filter_map(move |(name, line)| Some((name.strip_prefix(prefix)?, Info::of_parts(line))))
+    }
+
+    fn of_parts(line: &'a str) -> Info<'a> {
+        Info(line.split(',').filter_map(|part| part.split_once('=')).collect())
     }
 }

@@ -6,6 +6,7 @@ mod terminal;
 
 use crate::advice::{Finding, Severity};
 use crate::directives::Directives;
+use crate::figures::Wait;
 use crate::nodes::{Health, Link, Node};
 use crate::service::{Service, State};
 use serde::Serialize;
@@ -52,6 +53,7 @@ struct Row {
     clients: Option<u64>,
     ops_per_second: Option<u64>,
     version: Option<String>,
+    waits: Vec<Wait>,
 }
 
 impl Summary {
@@ -113,6 +115,7 @@ impl Row {
             clients: figures.map(|it| it.clients),
             ops_per_second: figures.map(|it| it.ops_per_s),
             version: figures.map(|it| format!("{} {}", it.product, it.version)),
+            waits: figures.map(|it| it.waits.clone()).unwrap_or_default(),
         }
     }
 }

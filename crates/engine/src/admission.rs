@@ -17,15 +17,18 @@ mod gates;
 mod memory;
 mod overdraft;
 mod script;
+mod waits;
 
 pub use gates::{BusLoad, Gates, IndexGate, Loading, Pause, PlainGate, SyncGate};
 pub(crate) use memory::FreeMemory;
 pub(crate) use script::command_flags;
 pub use script::ScriptRights;
+pub use waits::HeldWrites;
 
 use crate::Engine;
 use commands::error::Way;
 use commands::rights::permit;
+use commands::statistics::WaitReason;
 use commands::table::{Categories, Flags};
 use commands::{Command, CommandError, Row, Run, Session};
 use gates::Gate;
@@ -85,7 +88,7 @@ pub enum Shut {
     /// The command is answered with this error.
     Refused(CommandError),
     /// The command waits until a gate opens, and then asks again.
-    Paused,
+    Waits(WaitReason),
 }
 
 impl From<CommandError> for Shut {

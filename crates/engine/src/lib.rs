@@ -32,8 +32,8 @@ mod transaction;
 mod visit;
 
 pub use admission::{
-    BusLoad, Caller, Gates, IndexGate, KeysAre, Loading, Pause, PlainGate, Request, ScriptRights, Shut,
-    SyncGate,
+    BusLoad, Caller, Gates, HeldWrites, IndexGate, KeysAre, Loading, Pause, PlainGate, Request, ScriptRights,
+    Shut, SyncGate,
 };
 use commands::facts::CoreFacts;
 use commands::later::Restored;

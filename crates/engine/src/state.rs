@@ -105,10 +105,10 @@ impl Engine {
         self.gates.pause = pause;
     }
 
-    /// Sets whether the cluster bus keeps up. Returns the load before.
+    /// Sets whether the cluster bus keeps up.
     #[inline]
-    pub fn set_bus_load(&mut self, load: BusLoad) -> BusLoad {
-        replace(&mut self.gates.bus, load)
+    pub fn set_bus_load(&mut self, load: BusLoad) {
+        self.gates.bus = load;
     }
 
     /// Sets whether new writes wait for the next turn. Returns whether they did.

@@ -208,6 +208,12 @@ pub const OF_ERROR: &[Metric] = &[
     metric("redis_errors_total", "count", "Error replies, by their first word."),
 ];
 
+/// Metrics of the rows `wait_`.
+#[rustfmt::skip]
+pub const OF_WAIT: &[Metric] = &[
+    metric("ringslot_wait_seconds_total", "usec", "Time for which the node has let clients wait, summed over the clients.").per(1e6),
+];
+
 /// Metrics of the rows `db`.
 #[rustfmt::skip]
 pub const OF_DATABASE: &[Metric] = &[

@@ -87,6 +87,7 @@ impl Scrape<'_> {
         databases(&mut text, report);
         rows(&mut text, fields::OF_CORE, "core", &all(report, "core"));
         rows(&mut text, fields::OF_CORE_TIME, "core", &all(report, "time_of_core"));
+        rows(&mut text, fields::OF_WAIT, "reason", &all(report, "wait_"));
         rows(&mut text, fields::OF_ERROR, "err", &all(report, "errorstat_"));
         let commands = all(report, "cmdstat_");
         rows(&mut text, fields::OF_COMMAND, "cmd", &commands);

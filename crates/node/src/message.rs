@@ -247,6 +247,8 @@ pub struct Batch {
     pub presence: Presence,
     /// For what it has waited.
     pub delay: Delay,
+    /// For what it waits at present.
+    pub waiting: crate::wait::Waiting,
 }
 
 /// A command that takes steps (`core/jobs.rs`).

@@ -27,9 +27,10 @@ use crate::busy::Busy;
 use crate::locks::Locks;
 use crate::message::{Batch, ConnId, Work};
 use crate::searches::Searches;
-use crate::wait::{Queue, Wait};
+use crate::wait::Wait;
 use commands::later::{Dumping, STEPS_FROM};
 use commands::migrate::{Migration, Parcel};
+use commands::statistics::WaitReason;
 use commands::{CommandError, Table};
 use engine::{Engine, Hold};
 use keyspace::{Key, Pin, Pinned};
@@ -114,7 +115,7 @@ pub(crate) struct Context<'a> {
     pub searches: &'a mut Searches,
     pub migrations: &'a mut Migrations,
     /// Whether writes are held back or paused.
-    pub writes_wait: bool,
+    pub writes_wait: Option<WaitReason>,
 }
 
 impl Context<'_> {
@@ -346,8 +347,8 @@ impl Moving {
             return action;
         }
         let mut deletes = !self.migration.copy && self.held.iter().any(|held| held.has_arrived);
-        if deletes && (cx.writes_wait || !cx.searches.lets_keys_leave()) {
-            return Action::Wait(Wait::In(Queue::Gate));
+        if deletes && (cx.writes_wait.is_some() || !cx.searches.lets_keys_leave()) {
+            return Action::Wait(Wait::Gate(cx.writes_wait.unwrap_or(WaitReason::Indexes)));
         }
         if deletes && cx.engine.facts().replication.is_replica {
             (self.stage, deletes) = (Stage::Release(Err(CommandError::ReadOnly)), false);

@@ -10,6 +10,7 @@
 use crate::busy::Busy;
 use crate::locks::Locks;
 use crate::wait::{Queue, Wait};
+use commands::statistics::WaitReason;
 use commands::table::Trait;
 use commands::{Command, CommandError, Row, Run, RunsAt, Session};
 use engine::{Caller, Engine, KeysAre, Request, Shut};
@@ -60,7 +61,7 @@ impl Plan {
     pub fn if_admitted(self, engine: &Engine, session: &Session, request: Request<'_>) -> Plan {
         match engine.admit(session, request) {
             Ok(()) => self,
-            Err(Shut::Paused) => Plan::wait(Wait::In(Queue::Gate)),
+            Err(Shut::Waits(reason)) => Plan::wait(Wait::Gate(reason)),
             Err(Shut::Refused(error)) => Plan::Refuse(error),
         }
     }
@@ -151,7 +152,7 @@ impl Planner<'_> {
         let has_keys = slot.is_some() && matches!(row.run, Run::Keys(_) | Run::Script(_));
         if has_keys && !self.busy.is_calm() {
             if self.busy.are_none_wanted() && row.takes_steps() && !session.is_decided() {
-                return Plan::wait(Wait::In(Queue::Gate));
+                return Plan::wait(Wait::Gate(WaitReason::BusyKey));
             }
             // A script may write, and does not say so.
             let writes = row.is_write() || matches!(row.run, Run::Script(_));

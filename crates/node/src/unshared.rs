@@ -26,6 +26,12 @@ impl Unshared {
         holds
     }
 
+    /// Returns how many connections wait.
+    #[inline]
+    pub fn waiting(&self) -> usize {
+        self.waiting.len()
+    }
+
     /// Returns the connections that may be able to reply, after a version has risen.
     pub fn release(&mut self) -> Vec<ConnId> {
         self.known.clear();

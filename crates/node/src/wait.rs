@@ -12,7 +12,7 @@
 //! | [`Wait::Subscribers`], [`Wait::Eviction`] | `Hearing` | [`Event::Heard`] |
 //! | [`Wait::ControlPlane`] | its connection, or `Inquiries` | the control plane answers |
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
-//! | [`Queue::Gate`] | [`Parked`] | [`Event::GateOpened`], [`Event::ScriptIsStuck`], or its client has left (`presence.rs`, `half_closed.rs`) |
+//! | [`Wait::Gate`] | [`Parked`] | a condition of the gates ends ([`Parked::has_gate_opened`]), [`Event::AskGatesAgain`], [`Event::ScriptIsStuck`], or its client has left (`presence.rs`, `half_closed.rs`) |
 //! | [`Queue::Room`] | [`Parked`] | [`Event::RoomInOrder`] |
 //! | [`Queue::Cores`] | [`Parked`] | [`Event::CoresAwake`] |
 //! | [`Queue::Report`] | [`Parked`] | [`Event::ReportsHold`] |
@@ -21,12 +21,15 @@
 //! | [`Queue::AllKeys`] | [`Parked`] | the batch before it is done with all keys |
 //! | [`Queue::Step`], [`Queue::Script`] | [`Parked`] | a turn ends: the first one does a step |
 //!
+//! [`Wait::reason`] gives each wait its reason, under which INFO shows its time.
+//!
 //! A batch that makes a tour does not wait by itself: it is a part of the tour (`tours.rs`).
 
 use crate::loans::Wanted;
 use crate::message::Batch;
+use commands::statistics::{WaitReason, WaitTimes};
 use commands::Table;
-use engine::Hold;
+use engine::{Gates, Hold};
 use slot::Slot;
 use std::collections::VecDeque;
 
@@ -52,8 +55,47 @@ pub enum Wait {
     ControlPlane,
     /// Data in one of its keys, as BLPOP does.
     Data,
-    /// Its turn in a queue.
+    /// The end of this reason, in [`Queue::Gate`].
+    Gate(WaitReason),
+    /// Its turn in another queue.
     In(Queue),
+}
+
+impl Wait {
+    /// Returns why the client waits, unless its own command takes that time.
+    pub fn reason(&self) -> Option<WaitReason> {
+        Some(match self {
+            Wait::Gate(reason) => *reason,
+            Wait::BusyKey(..) | Wait::In(Queue::Tick) => WaitReason::BusyKey,
+            Wait::Slot(_) | Wait::Core | Wait::In(Queue::AllKeys) => WaitReason::Locks,
+            Wait::Loan(_) | Wait::Subscribers | Wait::Eviction => WaitReason::OtherCores,
+            Wait::In(Queue::Room | Queue::Cores | Queue::Report) => WaitReason::OtherCores,
+            Wait::In(Queue::Migration) => WaitReason::Migration,
+            Wait::ControlPlane | Wait::Data | Wait::In(Queue::Step | Queue::Script) => return None,
+            Wait::In(Queue::Gate) => unreachable!("a wait at a gate has its reason"),
+        })
+    }
+}
+
+/// The wait of a batch, as far as its time is not counted yet.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Waiting(Option<(WaitReason, u64)>);
+
+impl Waiting {
+    /// Counts the wait so far, and begins another one if there is a `reason`.
+    #[inline]
+    pub fn change(&mut self, reason: Option<WaitReason>, now_us: u64, times: &mut WaitTimes) {
+        if let Some((before, since_us)) =
+            std::mem::replace(&mut self.0, reason.map(|reason| (reason, now_us)))
+        {
+            times.count(before, now_us.saturating_sub(since_us));
+        }
+    }
+
+    /// Returns the reason, if the batch waits for one.
+    pub fn reason(self) -> Option<WaitReason> {
+        self.0.map(|(reason, _)| reason)
+    }
 }
 
 /// A queue in which batches wait for the same thing.
@@ -81,8 +123,8 @@ pub enum Queue {
 
 /// Something has happened for which batches may wait.
 pub enum Event {
-    /// A gate that lets commands wait has opened.
-    GateOpened,
+    /// Commands at the gates may get another answer, although no gate has opened: other slots are held, or the routing has changed.
+    AskGatesAgain,
     /// No ring of shares is crowded, or slices have moved.
     RoomInOrder,
     /// All cores are active, or have had their time to wake.
@@ -111,9 +153,34 @@ pub struct Parked {
     queues: [VecDeque<Box<Batch>>; Queue::Script as usize + 1],
     /// For how many ticks batches have waited in [`Queue::Gate`] since a gate has last opened.
     pub gate_ticks: u32,
+    /// The [conditions](Gates::conditions) that have held since the first of these batches came.
+    conditions: u32,
 }
 
 impl Parked {
+    /// Notes the state of the gates at which batches wait.
+    pub fn note_gates(&mut self, gates: &Gates) {
+        self.conditions = gates.conditions() | if self.has(Queue::Gate) { self.conditions } else { 0 };
+    }
+
+    /// Returns whether a condition has ended for which the batches at the gates may wait.
+    #[inline]
+    pub fn has_gate_opened(&self, gates: &Gates) -> bool {
+        self.has(Queue::Gate) && self.conditions & !gates.conditions() != 0
+    }
+
+    /// Returns whether a batch waits at a gate for this reason.
+    pub fn waits_for(&self, reason: WaitReason) -> bool {
+        self.queues[Queue::Gate as usize].iter().any(|batch| batch.waiting.reason() == Some(reason))
+    }
+
+    /// Counts the time of all waits so far, so that a long one shows while it lasts.
+    pub fn count_waits(&mut self, now_us: u64, times: &mut WaitTimes) {
+        for batch in self.queues.iter_mut().flatten() {
+            batch.waiting.change(batch.waiting.reason(), now_us, times);
+        }
+    }
+
     /// Returns how many batches wait in a queue.
     #[inline]
     pub fn count(&self, queue: Queue) -> usize {

@@ -167,6 +167,7 @@ fn sections(cx: &Exec<'_>, wanted: &Wanted, gathered: &Gathered) -> Report {
         ("replication", &replication),
         ("cpu", &cpu),
         ("cores", &cores),
+        ("waits", &waits),
         ("modules", &modules),
         ("commandstats", &commandstats),
         ("errorstats", &errorstats),
@@ -639,6 +640,13 @@ fn cores(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
             ("helped_turns", 0u64.into()),
         ];
         report.row("core", row.core, columns);
+    }
+}
+
+fn waits(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
+    report.section("Waits");
+    for (reason, name) in crate::statistics::WaitReason::ALL {
+        report.row("wait_", name, [("usec", Value::from(totals.waits.of(reason)))]);
     }
 }
 

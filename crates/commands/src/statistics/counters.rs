@@ -139,6 +139,8 @@ pub struct Totals {
     pub dirty: u64,
     /// Clients whose commands wait for CLIENT PAUSE.
     pub paused_clients: u64,
+    /// For how long clients have waited, by reason.
+    pub waits: super::WaitTimes,
     /// The pause in force. Only the sum of a tour has it, from the core that answers.
     pub pause: super::Paused,
     /// Clients that wait for a key, for replicas, or for the end of a pause.
@@ -158,7 +160,7 @@ pub struct Totals {
     pub startup_memory: i64,
     /// Bytes that clients have sent and the core has not run, and replies that clients have not taken.
     pub client_memory: u64,
-    /// Bytes of passing memory for which no key is evicted. Only the sum of all cores has a meaning.
+    /// Bytes of buffers for which no key is evicted. Only the sum of all cores has a meaning.
     pub excused_memory: i64,
     /// How many of these bytes belong to the tables that find the keys.
     pub table_memory: i64,
@@ -254,6 +256,7 @@ impl Totals {
         }
         self.dirty += other.dirty;
         self.paused_clients += other.paused_clients;
+        self.waits.add(&other.waits);
         self.blocked_clients += other.blocked_clients;
         self.timed_clients += other.timed_clients;
         self.moved_clients += other.moved_clients;

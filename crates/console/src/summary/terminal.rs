@@ -20,6 +20,7 @@ impl fmt::Display for Summary {
             None => writeln!(f, "{state}: a standalone node\n")?,
         }
         write_table(f, &self.nodes)?;
+        write_waits(f, &self.nodes)?;
         for finding in &self.problems {
             let severity = match finding.problem.severity {
                 Severity::Outage | Severity::Critical => "Critical",
@@ -51,6 +52,20 @@ fn write_table(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
             line.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
         writeln!(f, "{}", padded.join("  ").trim_end())
     })
+}
+
+/// Writes the reasons for which the clients of each node have waited for a second or more.
+fn write_waits(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
+    let mut heading = Some("\nClients have waited, in sum since the start:");
+    for row in rows {
+        let long = row.waits.iter().filter(|wait| wait.ms >= 1000);
+        let waits: Vec<String> = long.map(|wait| format!("{} {} s", wait.reason, wait.ms / 1000)).collect();
+        if !waits.is_empty() {
+            heading.take().into_iter().try_for_each(|heading| writeln!(f, "{heading}"))?;
+            writeln!(f, "  - {}: {}", row.address, waits.join(", "))?;
+        }
+    }
+    Ok(())
 }
 
 fn cells(row: &Row) -> [String; COLUMNS.len()] {

@@ -171,7 +171,7 @@ impl Engine {
         let Some(routing) = self.facts.routing.as_deref() else {
             return match self.redirect(session, row.is_write(), true) {
                 Err(Shut::Refused(error)) => Err(error),
-                Ok(()) | Err(Shut::Paused) => Ok(()),
+                Ok(()) | Err(Shut::Waits(_)) => Ok(()),
             };
         };
         if session.is_plain {

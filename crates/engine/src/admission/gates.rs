@@ -1,11 +1,12 @@
 //! The gates: reasons in the state of a node to refuse a command, or to let it wait.
 
-use super::{Caller, KeysAre, Request, Shut};
+use super::{Caller, HeldWrites, KeysAre, Request, Shut};
 use crate::shown::has_data;
 use crate::Engine;
 use commands::budget::Overdrawn;
 use commands::facts::{DiskFault, FailoverState};
-use commands::table::{Categories, Flags, Trait};
+use commands::statistics::WaitReason;
+use commands::table::{Flags, Trait};
 use commands::{Command, CommandError, Run, Session};
 use replication::sync::Stage;
 use resp::{Args, Protocol};
@@ -42,7 +43,7 @@ pub(super) enum Gate {
     BusyScript,
     /// With sync commit, only a leader serves data.
     Sync,
-    /// CLIENT PAUSE, and writes and messages that the node holds back.
+    /// CLIENT PAUSE, and writes and messages that the node holds back (`waits.rs`).
     Pause,
     /// Some commands cannot be queued.
     InTransaction,
@@ -186,7 +187,7 @@ pub struct Gates {
     /// A script took long on some core when this turn began. Commands without keys may be refused because of it.
     pub stuck_somewhere: bool,
     /// Writes wait: the node hands over, or whoever reads the log is behind.
-    pub writes_held: bool,
+    pub held_writes: HeldWrites,
     /// New writes of clients wait for the next turn, because this one has changed enough. That can be so in every turn, so eviction,
     /// expiry and commands that have been admitted go on. That includes those with locks, which may always come late in a turn.
     pub turn_is_full: bool,
@@ -219,7 +220,7 @@ impl Gates {
         loading: Loading::No,
         busy_script: None,
         stuck_somewhere: false,
-        writes_held: false,
+        held_writes: HeldWrites::NONE,
         turn_is_full: false,
         slots_held: false,
         sync: SyncGate::Open,
@@ -228,21 +229,6 @@ impl Gates {
         bus: BusLoad::KeepsUp,
         pause: Pause { until_ms: 0, writes_only: false },
     };
-
-    /// Whether writes wait, of clients and of the core's own.
-    pub fn hold_writes(&self) -> bool {
-        self.writes_held || self.pause.until_ms != 0
-    }
-
-    /// Whether commands wait for the node's disk, its replicas, its bus, its indexes, a hand-over or the next turn.
-    pub fn wait_for_node(&self) -> bool {
-        self.writes_held
-            || self.turn_is_full
-            || self.slots_held
-            || self.sync.lets_wait()
-            || self.bus != BusLoad::KeepsUp
-            || self.indexes != IndexGate::Open
-    }
 }
 
 impl Engine {
@@ -258,10 +244,12 @@ impl Engine {
         let Request { row, caller, .. } = *request;
         let (gates, writes) = (&self.gates, flags.has(Flags::WRITE));
         let error = match gate {
-            Gate::Plain if session.is_plain && gates.plain != PlainGate::Open => return Err(Shut::Paused),
+            Gate::Plain if session.is_plain && gates.plain != PlainGate::Open => {
+                return Err(Shut::Waits(WaitReason::Failover))
+            }
             // Another core may have sent this client away already.
             Gate::Plain if gates.plain == PlainGate::Pause && row.has(Trait::BringsClient) => {
-                return Err(Shut::Paused)
+                return Err(Shut::Waits(WaitReason::Failover))
             }
             Gate::ClusterMode
                 if matches!(row.run, Run::Cluster(_))
@@ -313,12 +301,14 @@ impl Engine {
             // A share comes from a core that has opened already.
             Gate::Loading if gates.loading == Loading::Over => match caller {
                 Caller::Share => return Ok(()),
-                _ => return Err(Shut::Paused),
+                _ => return Err(Shut::Waits(WaitReason::Loading)),
             },
             Gate::Loading if gates.loading != Loading::No && !flags.has(Flags::LOADING) => {
                 match gates.loading {
                     // A command of the order cannot wait for the end of a load.
-                    Loading::Since(_) if !matches!(caller, Caller::Share) => return Err(Shut::Paused),
+                    Loading::Since(_) if !matches!(caller, Caller::Share) => {
+                        return Err(Shut::Waits(WaitReason::Loading))
+                    }
                     _ => CommandError::Loading,
                 }
             }
@@ -327,24 +317,7 @@ impl Engine {
                 None => return Ok(()),
             },
             Gate::Sync if gates.sync != SyncGate::Open => return self.meet_sync_gate(session, request),
-            Gate::Pause
-                if (gates.hold_writes() || gates.turn_is_full && !request.has_locks)
-                    && self.is_paused(session, request, flags) =>
-            {
-                return Err(Shut::Paused)
-            }
-            Gate::Pause if gates.slots_held && self.changes_held_slot(session, request) => {
-                return Err(Shut::Paused)
-            }
-            Gate::Pause if gates.bus != BusLoad::KeepsUp && self.waits_for_bus(session, request) => {
-                return Err(Shut::Paused)
-            }
-            Gate::Pause if gates.indexes != IndexGate::Open && self.waits_for_indexes(session, request) => {
-                return Err(Shut::Paused)
-            }
-            Gate::Pause if gates.overdrawn != Overdrawn::No && self.waits_for_room(session, request) => {
-                return Err(Shut::Paused)
-            }
+            Gate::Pause => return self.meet_waits(session, request, flags),
             Gate::InTransaction if flags.has(Flags::NO_MULTI) => CommandError::not_in_transaction(),
             Gate::AfterMulti if session.transaction.is_none() => CommandError::without_multi("EXEC"),
             Gate::AllQueued if session.transaction.as_ref().is_some_and(|queued| queued.has_failed) => {
@@ -384,8 +357,12 @@ impl Engine {
             SyncGate::Down if shows => Err(CommandError::ClusterDown.into()),
             SyncGate::NoReplicas if shows => Err(CommandError::NoReplicas.into()),
             // A command of the order cannot wait. Its reply does.
-            SyncGate::Pause if shows && !matches!(request.caller, Caller::Share) => Err(Shut::Paused),
-            SyncGate::Doubt if self.shows_slot_in_doubt(session, request) => Err(Shut::Paused),
+            SyncGate::Pause if shows && !matches!(request.caller, Caller::Share) => {
+                Err(Shut::Waits(WaitReason::SyncLeader))
+            }
+            SyncGate::Doubt if self.shows_slot_in_doubt(session, request) => {
+                Err(Shut::Waits(WaitReason::SyncLeader))
+            }
             SyncGate::LongDoubt if self.shows_slot_in_doubt(session, request) => {
                 Err(CommandError::TryAgain.into())
             }
@@ -398,7 +375,7 @@ impl Engine {
     }
 
     /// Whether the reply to a request may depend on keys of these slots that its commands do not name.
-    fn shows_any(&self, session: &Session, request: &Request<'_>, slots: &SlotSet) -> bool {
+    pub(super) fn shows_any(&self, session: &Session, request: &Request<'_>, slots: &SlotSet) -> bool {
         let mut shows = matches!(request.caller, Caller::Exec) && session.watched.is_some();
         request.for_each_command(session, |_, row, args| shows |= self.shows_unnamed_keys(row, args, slots));
         shows && !session.is_inquiry && !matches!(request.caller, Caller::Share)
@@ -421,8 +398,11 @@ impl Engine {
         match facts.primary.as_ref().filter(|_| is_due) {
             None => Ok(()),
             // The other node is still a replica, and would send the client back. The end of the hold wakes the command.
-            Some(_) if facts.failover == FailoverState::InProgress && self.gates.writes_held => {
-                Err(Shut::Paused)
+            Some(_)
+                if facts.failover == FailoverState::InProgress
+                    && self.gates.held_writes != HeldWrites::NONE =>
+            {
+                Err(Shut::Waits(WaitReason::Failover))
             }
             Some(primary) => Err(CommandError::redirect(&primary.host, primary.port).into()),
         }
@@ -447,65 +427,5 @@ impl Engine {
         let mut has_keys = false;
         request.for_each_key(session, |_, _| has_keys = true);
         self.facts.node.scripts.stuck().filter(|_| !has_keys)
-    }
-
-    /// Whether a command may change a key of a slot that is held, or all keys. Reads count if they are held, too.
-    #[cold]
-    fn changes_held_slot(&self, session: &Session, request: &Request<'_>) -> bool {
-        let (Some(held), mut changes) = (&self.exports.held, false) else { return false };
-        request.for_each_command(session, |_, row, args| match row.run {
-            Run::EveryCore(_) => changes |= row.is_write(),
-            // A new shard has got the libraries as they were when the hold began.
-            Run::Here(_) | Run::Script(_) if row.is_write() => changes = true,
-            Run::Keys(_) | Run::Script(_)
-                if self.holds_reads() || row.may_write() && !self.calls_reader(row, args) =>
-            {
-                let _ = row.for_each_key(args, |at| changes |= held.contains(slot::slot_of(args.get(at))));
-            }
-            _ => {}
-        });
-        changes || self.holds_reads() && self.shows_any(session, request, held)
-    }
-
-    /// Whether a command that is no write may yet write or publish.
-    fn may_replicate(&self, row: &Command, args: Args<'_>) -> bool {
-        row.flags.has(Flags::MAY_REPLICATE) && !self.calls_reader(row, args)
-    }
-
-    /// Whether a command waits while the bus is behind. A script that only reads cannot publish.
-    fn waits_for_bus(&self, session: &Session, request: &Request<'_>) -> bool {
-        let (holds_scripts, mut waits) = (self.gates.bus == BusLoad::FarBehind, false);
-        request.for_each_command(session, |_, row, args| {
-            let is_held_script = holds_scripts && matches!(row.run, Run::Script(_));
-            waits |= row.has(Trait::Publishes) || is_held_script && self.may_replicate(row, args);
-        });
-        waits
-    }
-
-    /// Whether a command waits while indexes are behind. A transaction does so as a whole.
-    #[cold]
-    fn waits_for_indexes(&self, session: &Session, request: &Request<'_>) -> bool {
-        const OF_DOCUMENTS: Categories = Categories::HASH.or(Categories::JSON).or(Categories::KEYSPACE);
-        let mut waits = false;
-        request.for_each_command(session, |db, row, args| {
-            let is_script = matches!(row.run, Run::Script(_)) && self.may_replicate(row, args);
-            if !is_script && !row.flags.has(Flags::DENYOOM) {
-                return;
-            }
-            waits |= self.gates.indexes == IndexGate::Memory;
-            if is_script || matches!(row.run, Run::Keys(_)) && row.categories.has(OF_DOCUMENTS) {
-                let _ = row.for_each_key(args, |at| waits |= self.keyspace.observes(db, args.get(at)));
-            }
-        });
-        waits && !matches!(request.caller, Caller::Queue)
-    }
-
-    /// Whether a command waits while writes are held back. Scripts may write, unless they declare that they do not.
-    fn is_paused(&self, session: &Session, request: &Request<'_>, flags: Flags) -> bool {
-        let (Pause { until_ms, writes_only }, mut may_write) = (self.gates.pause, flags.has(Flags::WRITE));
-        request.for_each_command(session, |_, row, args| {
-            may_write |= self.may_replicate(row, args);
-        });
-        may_write || until_ms != 0 && !writes_only && !session.is_inquiry
     }
 }

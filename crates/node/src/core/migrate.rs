@@ -6,6 +6,7 @@ use crate::message::{Batch, ConnId, Message, Work};
 use crate::migrate::{Action, Context, Ending, Moving, Shipped};
 use crate::wait::{Event, Queue, Wait};
 use commands::migrate::Migration;
+use commands::statistics::WaitReason;
 use commands::Session;
 use engine::How;
 use resp::{Args, Reply};
@@ -19,7 +20,12 @@ impl Core {
 
     /// Takes the next step of a MIGRATE.
     pub(super) fn migrate_some(&mut self, mut batch: Box<Batch>, mut moving: Box<Moving>) {
-        let writes_wait = self.roles.holds.are_answered() || self.engine.gates().pause.until_ms != 0;
+        let is_paused = self.engine.gates().pause.until_ms != 0;
+        let writes_wait = is_paused.then_some(WaitReason::ClientPause).or(self
+            .roles
+            .holds
+            .are_answered()
+            .then_some(WaitReason::Failover));
         let Core { id, homes, locks, engine, busy, searches, migrations, .. } = self;
         let mut cx = Context { core: *id, homes, locks, engine, busy, searches, migrations, writes_wait };
         let action = moving.step(&mut cx, &batch);
@@ -50,7 +56,7 @@ impl Core {
             Action::End(ending) => {
                 self.wake(Event::RoomForMigration);
                 match ending {
-                    Ending::Stopped => return self.park(batch, Wait::In(Queue::Gate)),
+                    Ending::Stopped => return self.park(batch, Wait::Gate(WaitReason::Migration)),
                     Ending::PlanAgain => {}
                     Ending::Reply(result) => self.answer(&mut batch, |core, reply| {
                         match &result {

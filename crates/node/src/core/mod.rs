@@ -376,15 +376,13 @@ impl Core {
             self.run_ready();
         }
         self.look_at_flow();
-        if self.flow.poll_opened() {
-            self.wake(Event::GateOpened);
-            self.run_ready();
-        }
         if self.plain.awaits_listeners() {
             self.look_for_listeners();
         }
         if self.engine.gates().pause.until_ms != 0 && now.unix_ms() >= self.engine.gates().pause.until_ms {
-            self.end_pause();
+            self.engine.set_pause(Default::default());
+        }
+        if self.parked.has(Queue::Gate) {
             self.run_ready();
         }
         if self.parked.has(Queue::Report) && !self.reports_wait(true) {
@@ -576,7 +574,7 @@ impl Core {
             FromControl::HoldSlots(version, slots) => self.roles.pending.held_slots.push((version, slots)),
             FromControl::StopMigrate(version, slots) => {
                 self.migrations.stop(version, slots);
-                self.wake(Event::GateOpened);
+                self.wake(Event::AskGatesAgain);
             }
             FromControl::KeepExports(slots) => self.engine.keep_exported(&slots),
             FromControl::CountKeys(version, slot) => self.count_keys(version, slot),
@@ -594,7 +592,8 @@ impl Core {
     /// wait for a key is over.
     pub fn next_wait_ms(&self) -> Option<u64> {
         let now_ms = self.engine.now().unix_ms();
-        if !self.runnable.is_empty() || self.engine.gates().turn_is_full {
+        let gates = self.engine.gates();
+        if !self.runnable.is_empty() || gates.turn_is_full || self.parked.has_gate_opened(gates) {
             return Some(now_ms);
         }
         [
@@ -750,6 +749,7 @@ impl Core {
         loop {
             // Clients that wait for a key that was touched are served before all others.
             self.wake_waiters();
+            self.review_gates();
             if let Some(ready) = self.locks.next_ready(self.order.admits) {
                 match ready {
                     Ready::Waiter(Waiter::Batch(batch)) => self.travel(batch),
@@ -806,7 +806,7 @@ impl Core {
             self.wake(Event::KeysChangeHands);
             // Writes that are held for a failover are redirected now. The hold ends only when nodes.conf is on disk.
             if self.roles.holds.are_in_force() || self.engine.gates().slots_held {
-                self.wake(Event::GateOpened);
+                self.wake(Event::AskGatesAgain);
             }
         }
         if self.is_loading() {

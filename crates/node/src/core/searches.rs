@@ -54,7 +54,7 @@ impl Core {
                     self.word_reply(batch, Gathered { query: Some(Ok(*query)), ..Gathered::default() }, false)
                 }
                 Action::Resume(batch) => self.departures.push_back(batch),
-                Action::ReleaseKeys => self.wake(Event::GateOpened),
+                Action::ReleaseKeys => self.wake(Event::AskGatesAgain),
             }
         }
         has_acted

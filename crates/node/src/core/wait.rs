@@ -7,22 +7,25 @@ use crate::message::{Batch, ConnId};
 use crate::plain;
 use crate::presence::Delay;
 use crate::wait::{Event, Queue, Wait};
+use commands::statistics::WaitReason;
+use commands::Now;
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 
 impl Core {
     /// Parks a batch until its next command has what it waits for.
     pub(super) fn park(&mut self, mut batch: Box<Batch>, wait: Wait) {
+        self.note_wait(&mut batch, wait.reason());
         let is_paused = self.engine.gates().pause.until_ms != 0 || self.roles.holds.are_long();
         batch.delay = batch.delay.max(match wait {
-            Wait::In(Queue::Gate) if is_paused => Delay::Pause,
-            Wait::In(Queue::Gate | Queue::Tick) | Wait::BusyKey(..) | Wait::Data => {
+            Wait::Gate(_) if is_paused => Delay::Pause,
+            Wait::Gate(_) | Wait::In(Queue::Tick) | Wait::BusyKey(..) | Wait::Data => {
                 Delay::Held(Reverse(self.engine.now().unix_ms()))
             }
             _ => Delay::Turn,
         });
         match wait {
-            Wait::Data | Wait::In(Queue::Gate) if plain::must_leave(&self.engine, &batch.session) => {
+            Wait::Data | Wait::Gate(_) if plain::must_leave(&self.engine, &batch.session) => {
                 self.stop_batch(batch)
             }
             Wait::Slot(slot) => self.locks.wait(slot, batch),
@@ -36,7 +39,43 @@ impl Core {
             }
             Wait::ControlPlane => self.keep_at_connection(batch, Whereabouts::Waiting),
             Wait::Data => self.keep_at_connection(batch, Whereabouts::Blocked),
+            Wait::Gate(_) => {
+                self.parked.note_gates(self.engine.gates());
+                self.parked.push(Queue::Gate, batch);
+            }
             Wait::In(queue) => self.parked.push(queue, batch),
+        }
+    }
+
+    /// Counts the time for which a batch has waited. From here on it waits for this reason, or for none.
+    #[inline]
+    pub(super) fn note_wait(&mut self, batch: &mut Batch, reason: Option<WaitReason>) {
+        let now_us = self.engine.now().unix_us;
+        batch.waiting.change(reason, now_us, &mut self.engine.totals_mut().waits);
+    }
+
+    /// Tells how many replies have waited for the AOF, and for sync commit, since the last turn. To be called before a turn begins.
+    #[inline]
+    pub fn count_held_replies(&mut self, now: Now, for_aof: usize, for_sync: usize) {
+        let us = now.unix_us.saturating_sub(self.engine.now().unix_us);
+        let clients = [
+            (WaitReason::Aof, for_aof),
+            (WaitReason::SyncCommit, for_sync),
+            (WaitReason::Buffers, self.flow.waiting()),
+            (WaitReason::Ledger, self.unshared.waiting()),
+        ];
+        for (reason, count) in clients.into_iter().filter(|(_, count)| *count > 0) {
+            self.engine.totals_mut().waits.count(reason, us.saturating_mul(count as u64));
+        }
+    }
+
+    /// Wakes the batches at the gates, in their order, if one of these has opened. Nothing else has to tell of a change of the gates.
+    #[inline]
+    pub(super) fn review_gates(&mut self) {
+        if self.parked.has_gate_opened(self.engine.gates()) {
+            self.wake(Event::AskGatesAgain);
+        } else if self.parked.has(Queue::Gate) {
+            self.parked.note_gates(self.engine.gates());
         }
     }
 
@@ -58,7 +97,7 @@ impl Core {
     /// Lets the batches go on that have waited for an event. They run when the caller is done ([`Core::run_ready`]).
     pub(super) fn wake(&mut self, event: Event) {
         match event {
-            Event::GateOpened => {
+            Event::AskGatesAgain => {
                 self.parked.gate_ticks = 0;
                 self.departures.append(&mut self.parked.take(Queue::Gate));
             }
@@ -66,6 +105,7 @@ impl Core {
             Event::CoresAwake => self.departures.append(&mut self.parked.take(Queue::Cores)),
             Event::ReportsHold => self.departures.append(&mut self.parked.take(Queue::Report)),
             Event::Tick => {
+                self.parked.count_waits(self.engine.now().unix_us, &mut self.engine.totals_mut().waits);
                 self.parked.gate_ticks =
                     self.parked.gate_ticks.saturating_add(self.parked.has(Queue::Gate).into());
                 if self.parking.handle_tick(self.parked.has(Queue::Cores), self.now().unix_ms()) {
@@ -73,7 +113,7 @@ impl Core {
                 }
                 if self.roles.holds.count_tick() {
                     // The batches are parked again, as in a pause.
-                    self.wake(Event::GateOpened);
+                    self.wake(Event::AskGatesAgain);
                 }
                 for batch in self.parked.take_if(Queue::Gate, |batch| batch.is_unwanted(self.engine.now())) {
                     self.drop_commands(batch);
@@ -104,7 +144,7 @@ impl Core {
             Event::KeysAtHome => self.tours.take_held_up().into_iter().for_each(|tour| self.visit(tour)),
             Event::ScriptIsStuck => {
                 self.departures.extend(self.locks.take_waiting());
-                self.wake(Event::GateOpened);
+                self.wake(Event::AskGatesAgain);
                 self.wake(Event::KeysAtHome);
             }
             Event::Heard(mut batches) => {

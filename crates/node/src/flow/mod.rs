@@ -140,8 +140,6 @@ pub struct FlowControl {
     /// For how many more ticks the budget counts as tight, and whether the shell knows that it is.
     tight_ticks: u8,
     has_told_tight: bool,
-    /// Whether the gate for pops and scripts has opened, and they are yet to be woken.
-    has_opened: bool,
     /// The bytes up to which a reply is short.
     short: usize,
     /// The bytes of the node's largest collection at the last tick.
@@ -182,24 +180,16 @@ impl FlowControl {
 
     /// Returns when flow control wants a turn at the latest, unix milliseconds.
     pub fn next_look_ms(&self, engine: &Engine) -> Option<u64> {
-        let waits = !self.line.is_empty() || engine.gates().overdrawn != Overdrawn::No || self.has_opened;
+        let waits = !self.line.is_empty() || engine.gates().overdrawn != Overdrawn::No;
         waits.then(|| engine.now().unix_ms() + BUDGET_LOOK_MS).into_iter().chain(self.look_at_ms).min()
     }
 
     /// Takes into account what any core has claimed or given back.
     #[inline]
     pub fn review(&mut self, engine: &mut Engine) {
-        let before = engine.gates().overdrawn;
         if engine.review_reply_room().is_some_and(|balance| balance.is_tight()) {
             (self.tight_ticks, self.short) = (TIGHT_TICKS, engine.reply_room().short());
         }
-        self.has_opened |= engine.gates().overdrawn < before;
-    }
-
-    /// Returns whether the gate for pops and scripts has opened since the last call.
-    #[inline]
-    pub fn poll_opened(&mut self) -> bool {
-        std::mem::take(&mut self.has_opened)
     }
 
     /// Returns the news for the shell, if the budget has become tight or has ceased to be.

@@ -386,6 +386,7 @@ impl Node {
         }
         let core = &mut self.cores[usize::from(number)];
         self.now_us += 1;
+        core.count_held_replies(Now { unix_us: self.now_us }, 0, 0);
         core.begin_turn(Now { unix_us: self.now_us });
         self.following.catch_up(core);
         input(core);

@@ -230,6 +230,11 @@ impl<R> Unconfirmed<R> {
         self.0.is_empty()
     }
 
+    /// Returns how many wait.
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
     /// Returns the replies that wait.
     pub fn iter(&self) -> impl Iterator<Item = &R> {
         self.0.iter().map(|(_, reply)| reply)

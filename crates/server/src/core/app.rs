@@ -180,6 +180,11 @@ impl App {
             let version = self.core.facts().node.bus.routing_for_writes(runtime::clock::boot_us());
             self.core.set_routing_for_writes(version);
         }
+        self.core.count_held_replies(
+            now,
+            self.state.held_replies.count(),
+            self.state.unconfirmed.count_replies(),
+        );
         self.core.begin_turn(now);
         let is_behind = self.lines.is_log_behind() || self.is_control_behind();
         self.core.set_log_behind(is_behind);

@@ -293,11 +293,11 @@ impl Core {
     }
 
     /// A batch with all keys has met a shut gate (invariant 3). It asks for them again when that opens.
-    pub(crate) fn wait_without_keys(&mut self, mut batch: Box<Batch>) {
+    pub(crate) fn wait_without_keys(&mut self, mut batch: Box<Batch>, gate: Wait) {
         debug_assert!(batch.session.is_import());
         batch.lose_all_keys();
         self.interrupt_transaction(batch.session.id);
-        self.park(batch, Wait::In(Queue::Gate));
+        self.park(batch, gate);
     }
 
     /// Opens the cores in the middle of a transaction. `by` is the id of its client.

@@ -329,11 +329,12 @@ impl Core {
             .collect();
         let mut ended = Vec::with_capacity(batches.len());
         for (mut batch, until) in batches {
+            self.note_wait(&mut batch, None);
             // A client that waits for one of these keys is served before the next command.
             let may_run = batch.atomic || !self.engine.keyspace.has_touched();
             match may_run.then(|| self.run_covered(&mut batch, until, &loan)) {
-                Some(Step::Detour(Detour::Wait(wait @ Wait::In(Queue::Gate)))) => {
-                    ended.push((batch, Some(wait)))
+                Some(Step::Detour(Detour::Wait(wait @ Wait::Gate(_)))) => {
+                    ended.push((batch, Some((wait, *self.engine.gates()))))
                 }
                 _ => ended.push((batch, None)),
             }
@@ -341,11 +342,15 @@ impl Core {
         let lent = lent.into_iter().map(|slot| (slot, self.engine.keyspace.detach(slot))).collect();
         self.give_back(&loan, lent, has_own);
         for (batch, gate) in ended {
-            match gate.filter(|_| batch.atomic || self.engine.gates().overdrawn != Overdrawn::No) {
+            match gate.filter(|(_, gates)| batch.atomic || gates.overdrawn != Overdrawn::No) {
                 _ if batch.wait.as_ref().is_some_and(|wait| wait.is_parked) => self.go_home(batch),
                 // Without the keys, the next plan would not see that this gate is shut for the command. An atomic batch would ask
                 // for its locks again before any plan.
-                Some(gate) => self.park(batch, gate),
+                Some((wait, gates)) => {
+                    self.park(batch, wait);
+                    // The gate may have opened while the other batches ran.
+                    self.parked.note_gates(&gates);
+                }
                 None => self.departures.push_back(batch),
             }
         }

@@ -120,7 +120,7 @@ impl Core {
         let now_ms = self.engine.now().unix_ms();
         match is_busy {
             true => self.busy.want_none(now_ms),
-            false if closing.takes_keys && self.busy.end_want(u64::MAX) => self.wake(Event::GateOpened),
+            false if closing.takes_keys && self.busy.end_want(u64::MAX) => self.wake(Event::AskGatesAgain),
             false => {}
         }
         let must_wait = must_wait || is_busy;
@@ -195,7 +195,7 @@ impl Core {
         let waits = || {
             let args = commands.args(*next);
             let plan = self.look_closely(session, args, &self.engine.find(args));
-            matches!(plan, Plan::Detour(Detour::Wait(Wait::In(Queue::Gate))))
+            matches!(plan, Plan::Detour(Detour::Wait(Wait::Gate(_))))
         };
         let is_overdrawn = self.engine.gates().overdrawn != Overdrawn::No;
         is_overdrawn && tour.locked && matches!(tour.purpose, Purpose::Command) && waits()
@@ -293,7 +293,7 @@ impl Core {
             self.busy.swap(a, b);
         }
         if unpaused {
-            self.end_pause();
+            self.engine.set_pause(Default::default());
         }
         self.end_clients(ended);
         self.unblock(unblocked);

@@ -19,7 +19,7 @@ use crate::core::{table, Answer, Core};
 use crate::flow::{BatchFlow, Deferred};
 use crate::message::{Batch, ConnId, Message};
 use crate::plan::Detour;
-use crate::wait::{Event, Queue, Wait};
+use crate::wait::Wait;
 use commands::table::Trait;
 use commands::{CommandError, Run, RunsAt, Session};
 use resp::{OwnedBatch, Reply};
@@ -49,11 +49,13 @@ impl Core {
             asked_us: 0,
             presence: connection.presence.share(),
             delay: connection.delay,
+            waiting: Default::default(),
         })
     }
 
     /// Runs a batch's next commands, as far as this core can, and sends it on.
     pub(crate) fn travel(&mut self, mut batch: Box<Batch>) {
+        self.note_wait(&mut batch, None);
         if batch.wait.as_ref().is_some_and(|wait| wait.is_parked) {
             // Its command has been tried where the connection is.
             return self.go_home(batch);
@@ -103,7 +105,7 @@ impl Core {
         let run =
             || table().find(batch.commands.args(batch.next)).expect("a planned command has a row").1.run;
         match detour {
-            Detour::Wait(Wait::In(Queue::Gate)) if batch.has_all_keys() => self.wait_without_keys(batch),
+            Detour::Wait(gate @ Wait::Gate(_)) if batch.has_all_keys() => self.wait_without_keys(batch, gate),
             Detour::Wait(wait) => self.park(batch, wait),
             Detour::Travel(_) | Detour::Lock if batch.next < batch.mixed.until => {
                 self.borrow_for_mixed(batch)
@@ -284,12 +286,6 @@ impl Core {
         }
         let goes_on = if is_report { self.pass_report(batch, shows_role) } else { Some(batch) };
         goes_on.into_iter().for_each(|batch| self.travel(batch));
-    }
-
-    /// CLIENT PAUSE is over: everybody who waited goes on, in order.
-    pub(crate) fn end_pause(&mut self) {
-        self.engine.set_pause(Default::default());
-        self.wake(Event::GateOpened);
     }
 }
 

@@ -15,7 +15,7 @@ use crate::message::ConnId;
 use crate::output::Output;
 use crate::wait::{Event, Queue};
 use cluster::LogLevel;
-use commands::budget::Overdrawn;
+use commands::statistics::WaitReason;
 use commands::LatencyEvent;
 use keyspace::ExpiryPlace;
 
@@ -106,7 +106,7 @@ impl Core {
         if self.cores > 1 && self.engine.reply_room().is_bounded() && !self.locks.exclusive() {
             self.flow.exchange_largest_value(&self.engine);
         }
-        let waits_at_gate = self.parked.has(Queue::Gate) && self.engine.gates().overdrawn != Overdrawn::No;
+        let waits_at_gate = self.flow.is_tight() && self.parked.waits_for(WaitReason::Buffers);
         self.flow.handle_tick(&mut self.connections, &mut self.engine, waits_at_gate, &mut self.outputs);
         // Core 0 never parks, and will need its buffers again.
         if self.id != 0 {
@@ -118,7 +118,7 @@ impl Core {
         }
         let now_ms = self.engine.now().unix_ms();
         if self.busy.end_want(now_ms) {
-            self.wake(Event::GateOpened);
+            self.wake(Event::AskGatesAgain);
         }
         self.engine.look_at_audience();
         self.engine.forget_flushed_scripts();

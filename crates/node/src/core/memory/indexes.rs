@@ -5,7 +5,6 @@
 //! connection's core.
 
 use crate::core::Core;
-use crate::wait::Event;
 use commands::indexing::{Room, Usage};
 use engine::{IndexGate, SyncGate};
 
@@ -31,7 +30,7 @@ impl Unfreed {
 }
 
 impl Core {
-    /// Brings the room of builds and the gate of writers up to date. Returns whether commands were woken, which the caller runs.
+    /// Brings the room of builds and the gate of writers up to date. Returns whether the gate has opened.
     pub(crate) fn look_at_indexes(&mut self) -> bool {
         let limit = self.engine.settings().maxmemory as i64;
         let used = if limit == 0 { 0 } else { self.used_by_node() };
@@ -45,8 +44,7 @@ impl Core {
         };
         let has_opened = self.engine.set_index_gate(gate) > gate;
         if has_opened {
-            self.wake(Event::GateOpened);
-            // They may sleep at their gates.
+            // Other cores may sleep while their writers wait.
             self.eviction.wake_others();
         }
         has_opened

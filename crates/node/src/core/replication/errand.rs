@@ -122,6 +122,7 @@ impl Core {
             asked_us: 0,
             presence: Default::default(),
             delay: Default::default(),
+            waiting: Default::default(),
         })
     }
 

@@ -59,8 +59,9 @@ impl Core {
     /// Logs some removals. Returns whether there are more to log now.
     pub(crate) fn log_some_drops(&mut self) -> bool {
         // The removals are no part of a transaction, and wait for a reader of the log that is behind.
-        let may_log =
-            !self.locks.exclusive() && !self.engine.has_script() && !self.engine.gates().writes_held;
+        let may_log = !self.locks.exclusive()
+            && !self.engine.has_script()
+            && self.engine.gates().held_writes.reason().is_none();
         if may_log {
             (0..COMMANDS).for_each(|_| self.log_removals());
         }

@@ -18,11 +18,12 @@ use crate::control::{HeldBy, ToCluster, ToReplication};
 use crate::core::Core;
 use crate::message::{Batch, Cut};
 use crate::plain;
-use crate::wait::{Event, Queue};
+use crate::wait::Queue;
 use commands::budget::Use;
 use commands::facts::{FailoverState, ReplicationFacts};
+use commands::statistics::WaitReason;
 use commands::{CommandError, Session};
-use engine::{BusLoad, Gates, Loading, SyncGate};
+use engine::{BusLoad, Gates, HeldWrites, Loading, SyncGate};
 use replication::sync::Stage;
 use slot::{Slot, SlotSet};
 use std::sync::Arc;
@@ -174,6 +175,7 @@ impl Core {
         // An AOF that is turned off ends only when it has all earlier changes.
         let has_aof = self.engine.config().appendonly() || facts.persistence.journal.is_some();
         let replies_wait = facts.sync.periods.stage() != Stage::Off || has_aof;
+        let is_in_doubt = self.engine.facts().routing.as_ref().is_some_and(|map| map.holds_writes);
         let gates = Gates {
             sync,
             plain: plain::gate(&self.engine, self.roles.holds.is_of_cluster()),
@@ -196,26 +198,19 @@ impl Core {
                 }
                 Loading::Since(_) | Loading::Long => Loading::Long,
             },
-            writes_held: self.roles.holds.are_in_force()
-                || self.roles.log_is_long
-                || self.plain.awaits_listeners()
-                || self.engine.facts().routing.as_ref().is_some_and(|map| map.holds_writes)
-                || self.engine.facts().is_bus_stalled()
-                || !role.follows() && facts.persistence.holds_writes(self.engine.config()),
+            held_writes: HeldWrites::NONE
+                .with(WaitReason::Failover, self.roles.holds.are_in_force() || self.plain.awaits_listeners())
+                .with(WaitReason::Lease, is_in_doubt || self.engine.facts().is_bus_stalled())
+                .with(WaitReason::LogBacklog, self.roles.log_is_long)
+                .with(
+                    WaitReason::AofStart,
+                    !role.follows() && facts.persistence.holds_writes(self.engine.config()),
+                ),
             ..before
         };
         self.engine.set_gates(gates);
         self.engine.log.keep_slot_numbers(replies_wait && !role.follows());
         self.roles.takes_own_keys = role.follows() && !is_read_only;
-        let waited_for_load = matches!(before.loading, Loading::Since(_) | Loading::Over)
-            && before.loading != self.engine.gates().loading;
-        let waited_for_sync = before.sync.lets_wait() && sync != before.sync;
-        let has_opened = before.writes_held && !self.engine.gates().writes_held
-            || before.plain != self.engine.gates().plain;
-        if has_opened || waited_for_load || waited_for_sync {
-            // Commands that wait for something else, too, come back here.
-            self.wake(Event::GateOpened);
-        }
     }
 
     /// Tells whether the log of all cores waits for one of them, and is long. Looked at when the next turn begins.
@@ -225,8 +220,8 @@ impl Core {
 
     /// Tells whether the cluster bus keeps up with what clients publish.
     pub fn set_bus_load(&mut self, load: BusLoad) {
-        if self.engine.set_bus_load(load) > load {
-            self.wake(Event::GateOpened);
+        self.engine.set_bus_load(load);
+        if self.parked.has(Queue::Gate) {
             self.run_ready();
         }
     }
@@ -266,14 +261,12 @@ impl Core {
             };
             self.parked.bring_short_forward(Queue::Gate, bytes, has_left);
         }
-        if was_full {
-            self.wake(Event::GateOpened);
-        }
         if has_changed {
             self.set_gates();
         }
         if was_full || has_changed {
             // Writes that have waited go first. Otherwise new ones could fill every turn.
+            self.review_gates();
             self.run_what_has_waited();
         }
     }

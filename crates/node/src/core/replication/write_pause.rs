@@ -130,7 +130,7 @@ impl Core {
                     self.roles.holds.ticks = 0;
                 }
                 // The other holder's demand may wait for a MIGRATE that is among these.
-                self.wake(Event::GateOpened);
+                self.wake(Event::AskGatesAgain);
             }
         }
         self.set_gates();
@@ -163,7 +163,7 @@ impl Core {
         self.engine.hold_slots(slots);
         self.roles.holds.begun.push((HeldBy::Export, version));
         self.roles.holds.slots = Some(version);
-        self.wake(Event::GateOpened);
+        self.wake(Event::AskGatesAgain);
     }
 
     /// At the seal: tells the other cores and the control plane how far the demands are.

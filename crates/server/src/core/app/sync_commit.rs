@@ -26,6 +26,10 @@ impl Waiting {
         self.publications
     }
 
+    pub fn count_replies(&self) -> usize {
+        self.queue.len() - self.publications
+    }
+
     pub fn replies(&self) -> impl Iterator<Item = &Replies> {
         self.queue.iter().filter_map(|held| match held {
             Held::Replies(replies) => Some(replies),

@@ -1,0 +1,91 @@
+//! The reasons for which the node lets a client wait, and for how long it has.
+//!
+//! A wait that a client has asked for, as by BLPOP or WAIT, has no reason here. Neither has the time that a command takes to run.
+//! `engine::admission::waits` says which commands wait for the reasons that are gates, and `node::wait` has the others.
+
+/// Why a client waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitReason {
+    /// CLIENT PAUSE is in force.
+    ClientPause,
+    /// The node changes its role, hands its clients over, or stops.
+    Failover,
+    /// A primary does not know whether it has been replaced.
+    Lease,
+    /// The AOF, a replica's link or another core has not taken the changes so far.
+    LogBacklog,
+    /// With `appendfsync always`, a new AOF lacks some changes.
+    AofStart,
+    /// The core has changed enough for one turn.
+    FullTurn,
+    /// Slots or keys move to another node.
+    Migration,
+    /// The cluster bus has not sent what clients have published.
+    ClusterBus,
+    /// Search indexes are behind, or a query needs the keys.
+    Indexes,
+    /// Unsent replies fill the buffer budget.
+    Buffers,
+    /// The node loads its data.
+    Loading,
+    /// With sync commit, the node is about to lead, or does not know who has some slots.
+    SyncLeader,
+    /// A large value is being read in steps, as for a snapshot.
+    BusyKey,
+    /// Another command has the slots or the core, as a long script does.
+    Locks,
+    /// Other cores have to lend slots, to wake, or to apply a change.
+    OtherCores,
+    /// The reply waits until the AOF has its changes.
+    Aof,
+    /// The reply waits until the replicas have confirmed its changes.
+    SyncCommit,
+    /// The reply waits until a change of functions or indexes is shared with the cluster.
+    Ledger,
+}
+
+impl WaitReason {
+    /// All reasons, with their names in INFO.
+    pub const ALL: [(WaitReason, &'static str); 18] = [
+        (WaitReason::ClientPause, "client_pause"),
+        (WaitReason::Failover, "failover"),
+        (WaitReason::Lease, "lease"),
+        (WaitReason::LogBacklog, "log_backlog"),
+        (WaitReason::AofStart, "aof_start"),
+        (WaitReason::FullTurn, "full_turn"),
+        (WaitReason::Migration, "migration"),
+        (WaitReason::ClusterBus, "cluster_bus"),
+        (WaitReason::Indexes, "indexes"),
+        (WaitReason::Buffers, "buffers"),
+        (WaitReason::Loading, "loading"),
+        (WaitReason::SyncLeader, "sync_leader"),
+        (WaitReason::BusyKey, "busy_key"),
+        (WaitReason::Locks, "locks"),
+        (WaitReason::OtherCores, "other_cores"),
+        (WaitReason::Aof, "aof"),
+        (WaitReason::SyncCommit, "sync_commit"),
+        (WaitReason::Ledger, "ledger"),
+    ];
+}
+
+/// For how many microseconds clients have waited for each reason. Clients that wait together each count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct WaitTimes([u64; WaitReason::ALL.len()]);
+
+impl WaitTimes {
+    /// Returns the time of one reason.
+    pub fn of(&self, reason: WaitReason) -> u64 {
+        self.0[reason as usize]
+    }
+
+    /// Adds so many microseconds.
+    #[inline]
+    pub fn count(&mut self, reason: WaitReason, us: u64) {
+        self.0[reason as usize] = self.of(reason).saturating_add(us);
+    }
+
+    /// Adds the times of another core.
+    pub fn add(&mut self, other: &WaitTimes) {
+        WaitReason::ALL.into_iter().for_each(|(reason, _)| self.count(reason, other.of(reason)));
+    }
+}
