@@ -43,7 +43,7 @@ impl Engine {
         let begun = self.stopwatch.now();
         if deletes {
             self.look_at_audience();
-            self.before_removals();
+            self.snapshot_work().before_removals();
         }
         let Engine { facts, keyspace, log, now, .. } = self;
         let deleted = &mut |key: &[u8]| {
@@ -59,7 +59,7 @@ impl Engine {
             budget,
         );
         if deletes {
-            self.after_removals();
+            self.snapshot_work().after_removals();
         }
         job.spend(self.stopwatch.since(begun));
     }

@@ -56,13 +56,15 @@ impl LentCore {
 impl Engine {
     /// Returns whether a slice of this core can move at present. The caller checks that none of its slots is locked or lent.
     pub fn may_give_slice(&self, slice: u8) -> bool {
-        self.keyspace.may_give_slice(slice) && !self.has_borrowed_keys() && !self.snapshot_keeps_slice(slice)
+        self.keyspace.may_give_slice(slice)
+            && !self.has_borrowed_keys()
+            && !self.snapshots.keeps_slice(&self.keyspace, slice)
     }
 
     /// Takes out a slice that may move.
     pub fn give_slice(&mut self, slice: u8) -> Slice {
         let indexes = self.facts.indexes.give_slice(slice, &mut self.keyspace);
-        let snapshot = self.give_walk(slice);
+        let snapshot = self.snapshot_work().give_walk(slice);
         Slice { keys: self.keyspace.give_slice(slice), indexes, snapshot }
     }
 
@@ -72,7 +74,7 @@ impl Engine {
         self.follow_catalog();
         self.facts.indexes.take_slice(indexes, &mut self.keyspace);
         self.keyspace.take_slice(keys);
-        snapshot.into_iter().for_each(|snapshot| self.take_walk(number, snapshot));
+        snapshot.into_iter().for_each(|snapshot| self.snapshot_work().take_walk(number, snapshot));
     }
 
     /// Has a core without slices observe the keys of all indexes, before it gets any key. Tours that change the indexes may have
@@ -87,7 +89,7 @@ impl Engine {
     /// Takes out all keys of this core. No slot of it may be lent, and no key busy.
     pub fn lend_all(&mut self) -> LentCore {
         let indexes = self.facts.indexes.lend(self.keyspace.slices());
-        LentCore { keys: self.keyspace.lend_all(), indexes, snapshot: self.lend_snapshot() }
+        LentCore { keys: self.keyspace.lend_all(), indexes, snapshot: self.snapshots.lend() }
     }
 
     /// Takes over all keys of another core, until [`Engine::return_all`].
@@ -113,7 +115,7 @@ impl Engine {
         self.keyspace.take_back_all(lent.keys);
         let catalog = self.facts.node.definitions.catalog();
         self.facts.indexes.take_back(lent.indexes, &catalog, &mut self.keyspace);
-        self.take_back_snapshot(lent.snapshot);
+        self.snapshot_work().take_back(lent.snapshot);
     }
 
     /// Returns whether all keys of other cores are here.
@@ -131,6 +133,6 @@ impl Engine {
     /// Returns whether a snapshot may lack keys that are here.
     #[inline]
     pub(crate) fn has_snapshot(&self) -> bool {
-        self.writes_snapshot() || self.has_borrowed_keys()
+        self.snapshots.is_open() || self.has_borrowed_keys()
     }
 }

@@ -58,7 +58,9 @@ pub use script::{BusyKey, CoreState, Scope, ScriptStop};
 use script::{Scripts, UNKNOWN_CORE};
 pub use settings::Settings;
 use slot::{Slot, SlotSet};
-pub use snapshot::{SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SNAPSHOT_AHEAD};
+pub use snapshot::{
+    SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SnapshotWork, Snapshots, SNAPSHOT_AHEAD,
+};
 pub use state::Requests;
 use std::sync::Arc;
 pub use stopwatch::{Begun, Stopwatch};
@@ -147,7 +149,7 @@ pub struct Reading {
 
 /// Keys, and all that commands on them need.
 ///
-/// The three public parts have interfaces of their own. The node reads and changes all others through methods (`state.rs`).
+/// The public parts have interfaces of their own. The node reads and changes all others through methods (`state.rs`).
 pub struct Engine {
     /// The time of the turn.
     now: Now,
@@ -182,7 +184,7 @@ pub struct Engine {
     /// Who listens to what.
     audience: Arc<Audience>,
     /// What this core writes of a snapshot.
-    snapshots: snapshot::Snapshots,
+    pub snapshots: Snapshots,
     /// The slots that move atomically to other nodes.
     exports: exports::Exports,
     /// The other cores whose keys are here, all of them.
@@ -219,7 +221,7 @@ impl Engine {
             gates: Gates::OPEN,
             random: Random::new(seed),
             effects,
-            snapshots: snapshot::Snapshots::default(),
+            snapshots: Snapshots::default(),
             exports: exports::Exports::default(),
             guests: Vec::new(),
             scripts: Scripts::default(),
@@ -362,7 +364,7 @@ impl Engine {
         session.last_command = index;
         let db = session.db;
         if row.is_write() && self.has_snapshot() {
-            self.write_before(db, row, args);
+            self.snapshot_work().write_before(db, row, args);
         }
         let mut later = None;
         let result = self.call_handler(session, found, how, &mut later, |cx| handler(cx, reply));

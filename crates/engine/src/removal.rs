@@ -40,7 +40,7 @@ impl Engine {
     }
 
     /// Evicts keys of slots that are not locked, with their documents. The work in indexes counts for the steps of the demand, unless
-    /// it `is_urgent`. The call belongs between [`Engine::before_removals`] and [`Engine::after_removals`].
+    /// it `is_urgent`. The call belongs between [`before_removals`](crate::SnapshotWork::before_removals) and `after_removals`.
     pub fn evict(
         &mut self,
         victims: Victims,
@@ -71,7 +71,7 @@ impl Engine {
 
     /// Removes all keys of these slots, of which none may be lent. [`Engine::log_dropped_keys`] logs them afterwards.
     pub fn drop_slots(&mut self, slots: &SlotSet) {
-        self.before_removals();
+        self.snapshot_work().before_removals();
         let Engine { keyspace, log, facts, .. } = self;
         for slot in slots.iter() {
             match log.wanted {
@@ -80,7 +80,7 @@ impl Engine {
             }
         }
         facts.hot_keys.retain(|_, name| !slots.contains(slot::slot_of(name)));
-        self.after_removals();
+        self.snapshot_work().after_removals();
     }
 
     /// Logs the removal of up to `most` keys of dropped slots.

@@ -37,15 +37,19 @@ mod writer;
 use super::{Engine, LentCore};
 use crate::{Hold, Reading};
 use canary::{is_planted, Bug};
+use commands::facts::Scale;
 use commands::table::Trait;
-use commands::Command;
+use commands::{Command, Now};
+use config::Config;
 use databases::Databases;
 use expiries::Expiries;
 use keyspace::{Entry, Key, Keyspace, Pinned};
 use output::{HugeStep, Output, Pace, Source};
+use replication::CoreLog;
 use resp::Args;
 use slot::{home_of, Slot, SlotSet};
 use std::collections::VecDeque;
+use std::sync::Arc;
 use walk::Walk;
 use walks::Walks;
 
@@ -87,7 +91,7 @@ pub(crate) struct SliceSnapshot {
 
 /// A core's share in the snapshots of its node.
 #[derive(Default)]
-pub(crate) struct Snapshots {
+pub struct Snapshots {
     /// The name and the format of the last cut, unless its snapshot was given up. A slice that is not written may come at any time.
     cut: Option<(u64, SnapshotFormat)>,
     /// Bytes that were sent since that cut, and that the receiver has not taken.
@@ -101,6 +105,93 @@ pub(crate) struct Snapshots {
 }
 
 impl Snapshots {
+    /// The receiver has taken some of the snapshot.
+    pub fn handle_taken(&mut self, id: u64, bytes: usize) {
+        if self.is_wanted(id) && !(self.is_lent && is_planted(Bug::LenderDropsAcknowledgements)) {
+            self.outstanding = self.outstanding.saturating_sub(bytes);
+        }
+    }
+
+    /// Returns whether this core has an unfinished snapshot that is not lent.
+    #[inline]
+    pub fn is_open(&self) -> bool {
+        self.open.is_some()
+    }
+
+    /// Returns whether this core's snapshot is lent with its keys.
+    pub fn is_lent(&self) -> bool {
+        self.is_lent
+    }
+
+    pub(crate) fn lend(&mut self) -> Option<Box<Snapshot>> {
+        self.is_lent = self.is_open();
+        self.open.take()
+    }
+
+    /// Returns whether a slice cannot move because the snapshot reads one of its values.
+    pub(crate) fn keeps_slice(&self, keyspace: &Keyspace, slice: u8) -> bool {
+        let is_in_slice = |key| home_of(slot::slot_of(key), keyspace.setup().cores) == slice;
+        self.open.as_ref().is_some_and(|snapshot| snapshot.output.busy_keys().any(is_in_slice))
+    }
+
+    /// Whether a snapshot is being made whose receiver takes more, and whose next key is due.
+    pub fn may_write(&self, config: &Config, scale: Scale, now: Now) -> bool {
+        self.open.as_deref().is_some_and(|Snapshot { walks, output }| {
+            // Tests of Redis slow snapshots down by it, so that they see one that is being made.
+            let delay_us = u64::try_from(config.rdb_key_save_delay()).unwrap_or(0);
+            let due_us = output.pace.begun_us + (output.pace.written + 1).saturating_mul(delay_us);
+            let is_due = delay_us == 0 || walks.is_empty() || due_us <= now.unix_us;
+            self.outstanding < scale.of(SNAPSHOT_AHEAD) && is_due
+        })
+    }
+
+    /// Whether a huge value is small enough to be written at once while somebody waits for all keys.
+    pub fn is_soon_written(keyspace: &Keyspace, scale: Scale, db: u16, key: &[u8]) -> bool {
+        let entry = keyspace.find(db, keyspace.locate(key), key);
+        entry.is_some_and(|entry| entry.memory() <= scale.of(HUGE_IN_DEMAND))
+    }
+
+    /// Whether a command would change a huge value of this core that is still to be written.
+    pub fn lacks_huge(&self, keyspace: &Keyspace, db: u16, key: &Key<'_>) -> bool {
+        self.open.as_deref().is_some_and(|snapshot| snapshot.lacks_huge(keyspace, db, key))
+    }
+
+    /// Takes the notes of [`SnapshotWork::want_huge`] for this core.
+    pub fn take_wanted_huge(&mut self) -> HugeKeys {
+        let open = self.open.as_deref_mut();
+        open.map(|snapshot| std::mem::take(&mut snapshot.output.wanted)).unwrap_or_default()
+    }
+
+    /// Whether huge values are to be written before the walk goes on.
+    pub fn has_huge(&self) -> bool {
+        self.open.as_ref().is_some_and(|snapshot| snapshot.output.has_huge())
+    }
+
+    /// Whether a huge value is still to be written whose hold `is_awaited`, and whether there is room for that.
+    pub fn may_hurry(&self, is_awaited: impl Fn(&Hold) -> bool) -> bool {
+        self.open.as_deref().is_some_and(|Snapshot { output, .. }| {
+            output.has_urgent(is_awaited) && (self.outstanding < MOST_AHEAD || output.is_within())
+        })
+    }
+
+    /// Returns whether keys are still busy that the snapshot does not read any more.
+    #[inline]
+    pub fn has_ended_readings(&self) -> bool {
+        !self.ended.is_empty()
+    }
+
+    /// Returns the readings of these keys, but for those whose slots are lent.
+    pub fn take_ended_readings(&mut self, keyspace: &Keyspace) -> Vec<Reading> {
+        let is_here = |reading: &mut Reading| !matches!(keyspace.pinned(&reading.pin), Pinned::Away);
+        self.ended.extract_if(.., is_here).collect()
+    }
+
+    /// Returns the next part for the control plane.
+    #[inline]
+    pub fn poll_part(&mut self) -> Option<SnapshotPart> {
+        self.parts.pop_front()
+    }
+
     fn is_wanted(&self, id: u64) -> bool {
         self.cut.is_some_and(|(cut, _)| cut == id)
     }
@@ -123,11 +214,32 @@ impl Snapshot {
     }
 }
 
+/// A core's snapshots, with the parts of the core that they need for writing.
+pub struct SnapshotWork<'a> {
+    snapshots: &'a mut Snapshots,
+    keyspace: &'a mut Keyspace,
+    /// The other cores whose keys are here. Their snapshots have come along.
+    guests: &'a mut [LentCore],
+    log: &'a mut CoreLog,
+    config: &'a Arc<Config>,
+    scale: Scale,
+    now: Now,
+}
+
 impl Engine {
+    /// Lends the snapshots what they need for writing.
+    #[inline]
+    pub fn snapshot_work(&mut self) -> SnapshotWork<'_> {
+        let Engine { snapshots, keyspace, guests, log, config, facts, now, .. } = self;
+        SnapshotWork { snapshots, keyspace, guests, log, config, scale: facts.node.scale, now: *now }
+    }
+}
+
+impl SnapshotWork<'_> {
     /// The keys of these slots are to be written as they are now. An older snapshot is given up. A core without slices has to
     /// hear of the cut, too.
-    pub fn begin_snapshot(&mut self, id: u64, format: SnapshotFormat, slots: &SlotSet) {
-        self.give_up_snapshot();
+    pub fn begin(&mut self, id: u64, format: SnapshotFormat, slots: &SlotSet) {
+        self.give_up();
         (self.snapshots.cut, self.snapshots.outstanding) = (Some((id, format)), 0);
         let pace = Pace { begun_us: self.now.unix_us, written: 0 };
         let allowance = Expiries::allowance(format, self.log.wanted);
@@ -141,24 +253,24 @@ impl Engine {
     }
 
     /// Nobody wants the snapshot any more.
-    pub fn end_snapshot(&mut self, id: u64) {
+    pub fn end(&mut self, id: u64) {
         if self.snapshots.is_wanted(id) {
-            self.give_up_snapshot();
+            self.give_up();
         }
     }
 
     /// The keys are about to change in a way that the snapshot cannot follow.
-    pub fn break_snapshot(&mut self) {
-        if self.writes_snapshot() {
+    pub fn break_off(&mut self) {
+        if self.snapshots.is_open() {
             self.push_part(SnapshotPart { state: SnapshotState::Broken, ..SnapshotPart::default() });
-            self.give_up_snapshot();
+            self.give_up();
         }
     }
 
-    fn give_up_snapshot(&mut self) {
+    fn give_up(&mut self) {
         self.snapshots.cut = None;
         if let Some(snapshot) = self.snapshots.open.take() {
-            snapshot.walks.free(&mut self.keyspace);
+            snapshot.walks.free(self.keyspace);
             snapshot.output.into_sources().for_each(|source| self.release_huge(source));
         }
     }
@@ -170,43 +282,13 @@ impl Engine {
         }
     }
 
-    /// The receiver has taken some of the snapshot.
-    pub fn snapshot_taken(&mut self, id: u64, bytes: usize) {
-        let snapshots = &mut self.snapshots;
-        if snapshots.is_wanted(id) && !(snapshots.is_lent && is_planted(Bug::LenderDropsAcknowledgements)) {
-            snapshots.outstanding = snapshots.outstanding.saturating_sub(bytes);
-        }
-    }
-
-    /// Returns whether this core has an unfinished snapshot that is not lent.
-    #[inline]
-    pub fn writes_snapshot(&self) -> bool {
-        self.snapshots.open.is_some()
-    }
-
-    /// Returns whether this core's snapshot is lent with its keys.
-    pub fn has_lent_snapshot(&self) -> bool {
-        self.snapshots.is_lent
-    }
-
-    pub(crate) fn lend_snapshot(&mut self) -> Option<Box<Snapshot>> {
-        self.snapshots.is_lent = self.writes_snapshot();
-        self.snapshots.open.take()
-    }
-
-    pub(crate) fn take_back_snapshot(&mut self, snapshot: Option<Box<Snapshot>>) {
+    pub(crate) fn take_back(&mut self, snapshot: Option<Box<Snapshot>>) {
         (self.snapshots.open, self.snapshots.is_lent) = (snapshot, false);
         match self.snapshots.cut {
             // The borrower may have written keys before it changed them.
             Some(_) => self.send_written(),
-            None => self.give_up_snapshot(),
+            None => self.give_up(),
         }
-    }
-
-    /// Returns whether a slice cannot move because the snapshot reads one of its values.
-    pub(crate) fn snapshot_keeps_slice(&self, slice: u8) -> bool {
-        let is_in_slice = |key| home_of(slot::slot_of(key), self.keyspace.setup().cores) == slice;
-        self.snapshots.open.as_ref().is_some_and(|snapshot| snapshot.output.busy_keys().any(is_in_slice))
     }
 
     /// Takes out the walk of a slice that moves, unless it is finished.
@@ -231,7 +313,7 @@ impl Engine {
         SliceSnapshot { id, walk, databases, pace, allowance }: SliceSnapshot,
     ) {
         let Some((_, format)) = self.snapshots.cut.filter(|_| self.snapshots.is_wanted(id)) else {
-            return walk.free(&mut self.keyspace);
+            return walk.free(self.keyspace);
         };
         let mut snapshot = self.snapshots.open.take().unwrap_or_else(|| {
             Box::new(Snapshot {
@@ -274,7 +356,7 @@ impl Engine {
 
     /// Returns the snapshot of the core that holds a slot, if that snapshot is here, and the keys.
     fn snapshot_of(&mut self, slot: Slot) -> Option<(&mut Snapshot, &Keyspace)> {
-        let Engine { keyspace, snapshots, guests, now, .. } = self;
+        let SnapshotWork { keyspace, snapshots, guests, now, .. } = self;
         let has_slot =
             |guest: &&mut LentCore| guest.slices() & 1 << home_of(slot, keyspace.setup().cores) != 0;
         let snapshot = match guests.iter_mut().find(has_slot) {
@@ -302,7 +384,7 @@ impl Engine {
         self.walk_of(slot).into_iter().for_each(|(walk, ..)| walk.before_lending(slot));
     }
 
-    /// A slot is back. It is written if the walk has waited for it, as by [`Engine::write_slot`].
+    /// A slot is back. It is written if the walk has waited for it, as by [`SnapshotWork::write_slot`].
     pub fn write_after_lending(&mut self, slot: Slot) -> HugeKeys {
         let walk = self.walk_of(slot);
         walk.map(|(walk, output, keyspace)| walk.after_lending(keyspace, output, slot)).unwrap_or_default()
@@ -311,7 +393,7 @@ impl Engine {
     /// The contents of two databases were exchanged.
     pub fn after_exchange(&mut self, a: u16, b: u16) {
         if is_planted(Bug::ExchangeBreaksSnapshot) {
-            self.break_snapshot();
+            self.break_off();
         }
         self.log.handle_exchange(a, b);
         let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
@@ -320,28 +402,11 @@ impl Engine {
             .for_each(|snapshot| snapshot.output.databases.exchange(a, b));
     }
 
-    /// Whether a snapshot is being made whose receiver takes more, and whose next key is due.
-    pub fn may_write_snapshot(&self) -> bool {
-        self.snapshots.open.as_deref().is_some_and(|Snapshot { walks, output }| {
-            // Tests of Redis slow snapshots down by it, so that they see one that is being made.
-            let delay_us = u64::try_from(self.config.rdb_key_save_delay()).unwrap_or(0);
-            let due_us = output.pace.begun_us + (output.pace.written + 1).saturating_mul(delay_us);
-            let is_due = delay_us == 0 || walks.is_empty() || due_us <= self.now.unix_us;
-            self.snapshots.outstanding < self.facts.node.scale.of(SNAPSHOT_AHEAD) && is_due
-        })
-    }
-
     /// Takes a walk a short step further: the database where it is, and the keys of huge values that it has met there.
     /// None if all wait for slots that are lent: a slot wakes this core when it is back.
     pub fn walk_on(&mut self) -> Option<(u16, Vec<Vec<u8>>)> {
         let Snapshot { walks, output } = self.snapshots.open_at(self.now.unix_ms())?;
-        walks.step(&mut self.keyspace, output, self.facts.node.scale.of(WALKED))
-    }
-
-    /// Whether a huge value is small enough to be written at once while somebody waits for all keys.
-    pub fn is_soon_written(&self, db: u16, key: &[u8]) -> bool {
-        let entry = self.keyspace.find(db, self.keyspace.locate(key), key);
-        entry.is_some_and(|entry| entry.memory() <= self.facts.node.scale.of(HUGE_IN_DEMAND))
+        walks.step(self.keyspace, output, self.scale.of(WALKED))
     }
 
     /// Writes a key at once, as large as it may be.
@@ -353,17 +418,12 @@ impl Engine {
         }
     }
 
-    /// Whether a command would change a huge value of this core that is still to be written.
-    pub fn lacks_huge(&self, db: u16, key: &Key<'_>) -> bool {
-        self.snapshots.open.as_deref().is_some_and(|snapshot| snapshot.lacks_huge(&self.keyspace, db, key))
-    }
-
     /// Returns whether this core has a snapshot, or the keys and the snapshot of another.
-    pub fn has_any_snapshot(&mut self) -> bool {
-        self.writes_snapshot() || self.guests.iter_mut().any(|guest| guest.snapshot().is_some())
+    pub fn has_any(&mut self) -> bool {
+        self.snapshots.is_open() || self.guests.iter_mut().any(|guest| guest.snapshot().is_some())
     }
 
-    /// Does the same as [`Engine::lacks_huge`] while all keys are here, and leaves a note for the key's core.
+    /// Does the same as [`Snapshots::lacks_huge`] while all keys are here, and leaves a note for the key's core.
     pub fn want_huge(&mut self, db: u16, key: &Key<'_>) -> bool {
         let snapshot =
             self.snapshot_of(key.place.slot).filter(|(snapshot, keys)| snapshot.lacks_huge(keys, db, key));
@@ -374,12 +434,6 @@ impl Engine {
     pub fn has_wanted_huge(&mut self) -> bool {
         let guests = self.guests.iter_mut().filter_map(LentCore::snapshot);
         guests.chain(self.snapshots.open.as_deref_mut()).any(|snapshot| !snapshot.output.wanted.is_empty())
-    }
-
-    /// Takes the notes of [`Engine::want_huge`] for this core.
-    pub fn take_wanted_huge(&mut self) -> HugeKeys {
-        let open = self.snapshots.open.as_deref_mut();
-        open.map(|snapshot| std::mem::take(&mut snapshot.output.wanted)).unwrap_or_default()
     }
 
     /// A huge value is to be written in steps while it is read.
@@ -397,52 +451,22 @@ impl Engine {
         output.add_huge(db, key, entry.expiry(), entry.clock(), Source::Key(reading));
     }
 
-    /// Whether huge values are to be written before the walk goes on.
-    pub fn has_huge(&self) -> bool {
-        self.snapshots.open.as_ref().is_some_and(|snapshot| snapshot.output.has_huge())
-    }
-
-    /// Whether a huge value is still to be written whose hold `is_awaited`, and whether there is room for that.
-    pub fn may_hurry(&self, is_awaited: impl Fn(&Hold) -> bool) -> bool {
-        self.snapshots.open.as_deref().is_some_and(|Snapshot { output, .. }| {
-            output.has_urgent(is_awaited) && (self.snapshots.outstanding < MOST_AHEAD || output.is_within())
-        })
-    }
-
     /// Writes a step of a huge value, and prefers one whose hold `is_awaited`. Returns false if the snapshot has ended, or if the
     /// value is away with its slot, which wakes this core when it is back.
     pub fn write_huge(&mut self, is_awaited: impl Fn(&Hold) -> bool) -> bool {
         // Entries that are written already must not come into the middle of this value.
         self.send_part(1);
         let Some(snapshot) = &mut self.snapshots.open else { return false };
-        match snapshot.output.write_huge(&self.keyspace, is_awaited) {
+        match snapshot.output.write_huge(self.keyspace, is_awaited) {
             HugeStep::Part(part) => self.push_part(part),
             HugeStep::Noted(done) => {
                 self.log_expiries();
                 done.into_iter().for_each(|source| self.release_huge(source));
             }
             HugeStep::Away => return false,
-            HugeStep::Lost => self.break_snapshot(),
+            HugeStep::Lost => self.break_off(),
         }
-        self.writes_snapshot()
-    }
-
-    /// Returns whether keys are still busy that the snapshot does not read any more.
-    #[inline]
-    pub fn has_ended_readings(&self) -> bool {
-        !self.snapshots.ended.is_empty()
-    }
-
-    /// Returns the readings of these keys, but for those whose slots are lent.
-    pub fn take_ended_readings(&mut self) -> Vec<Reading> {
-        let is_here = |reading: &mut Reading| !matches!(self.keyspace.pinned(&reading.pin), Pinned::Away);
-        self.snapshots.ended.extract_if(.., is_here).collect()
-    }
-
-    /// Returns the next part for the control plane.
-    #[inline]
-    pub fn poll_snapshot_part(&mut self) -> Option<SnapshotPart> {
-        self.snapshots.parts.pop_front()
+        self.snapshots.is_open()
     }
 
     /// Logs when fields expire that the snapshot has without their times.

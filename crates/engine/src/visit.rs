@@ -42,7 +42,7 @@ impl Engine {
     ) -> DatabaseChanges {
         let VisitedCore { core, clients, owns_slot, may_use_slot, has_locked_slots, logs } = core;
         let access = self.access(session);
-        self.before_removals();
+        self.snapshot_work().before_removals();
         let (random, stopwatch, begun) = (&mut self.random, &self.stopwatch, self.stopwatch.now());
         let mut part = Visit {
             core,
@@ -71,9 +71,9 @@ impl Engine {
             true => self.log_effects(session.db, args),
             false => self.count_effects(),
         }
-        self.after_removals();
+        self.snapshot_work().after_removals();
         if let Some((a, b)) = exchanged {
-            self.after_exchange(a, b);
+            self.snapshot_work().after_exchange(a, b);
         }
         DatabaseChanges { exchanged, has_emptied: emptied.is_some() }
     }

@@ -16,6 +16,7 @@ pub mod connection;
 pub mod control;
 pub mod core;
 mod flow;
+mod large_values;
 mod loans;
 pub mod locks;
 pub mod message;

@@ -273,8 +273,8 @@ pub struct Member {
     pub shown: Shown,
 }
 
-/// The slot, database and name of a key that may be changed.
-pub type ChangedKey = (Slot, Option<u16>, Vec<u8>);
+/// A key that may be changed. A loan names no key that it only reads.
+pub type ChangedKey = crate::large_values::needs::Need<Vec<u8>>;
 
 /// Slots that a core borrows.
 #[derive(Debug)]
@@ -285,7 +285,7 @@ pub struct Loan {
     pub runner: u8,
     /// Home core and slot, ascending, each once.
     pub slots: Vec<(u8, Slot)>,
-    /// Keys that may be changed, each with its slot; without a database, it may be in any.
+    /// The keys that may be changed.
     pub changed: Vec<ChangedKey>,
 }
 

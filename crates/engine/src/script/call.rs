@@ -74,7 +74,7 @@ impl Engine {
             return Err(Stop::NeedsAllKeys(Why::OtherKeys));
         }
         self.review_waking(running, row, args, slot);
-        if (running.records_for_snapshot || self.writes_snapshot())
+        if (running.records_for_snapshot || self.snapshots.is_open())
             && self.must_wait_for_huge(running, row, args)
         {
             return Err(Stop::AwaitsSnapshot);

@@ -10,7 +10,7 @@
 
 use super::call::needs_only_its_keys;
 use super::{Mode, Running};
-use crate::{Engine, How};
+use crate::{Engine, How, Snapshots};
 use commands::{Command, Session};
 use keyspace::Key;
 use resp::Args;
@@ -21,7 +21,7 @@ const MOST_KEYS: usize = 32;
 impl Engine {
     /// Returns whether a script that begins keeps a record by rule 2.
     pub(super) fn records_for_snapshot(&self, mode: Mode, client: &Session, how: How) -> bool {
-        self.writes_snapshot()
+        self.snapshots.is_open()
             && mode == Mode::AllKeys
             && !how.at_once
             && !client.in_exec
@@ -51,7 +51,8 @@ impl Engine {
         if may_wait && row.is_write() && running.session.stream.is_none() {
             let _ = row.for_each_key(args, |at| {
                 let key = Key { bytes: args.get(at), place: self.keyspace.locate(args.get(at)) };
-                waits |= !self.is_soon_written(db, key.bytes) && self.want_huge(db, &key);
+                waits |= !Snapshots::is_soon_written(&self.keyspace, self.facts.node.scale, db, key.bytes)
+                    && self.snapshot_work().want_huge(db, &key);
             });
         }
         waits

@@ -5,8 +5,9 @@
 use super::databases::Databases;
 use super::expiries::Expiries;
 use super::writer::{EntryWriter, SnapshotFormat};
+use super::SnapshotWork;
 use super::{SnapshotPart, SnapshotState, HUGE, PART, WALKED};
-use crate::{Engine, Hold, Reading};
+use crate::{Hold, Reading};
 use commands::dump::value::{to_write, usage};
 use commands::facts::Scale;
 use config::Config;
@@ -89,14 +90,14 @@ pub(super) struct Output {
 }
 
 impl Output {
-    pub fn new(engine: &Engine, format: SnapshotFormat, pace: Pace) -> Output {
-        let core = u32::from(engine.keyspace.setup().core);
+    pub fn new(work: &SnapshotWork<'_>, format: SnapshotFormat, pace: Pace) -> Output {
+        let core = u32::from(work.keyspace.setup().core);
         Output {
-            now_ms: engine.now.unix_ms(),
+            now_ms: work.now.unix_ms(),
             databases: Databases::default(),
             pace,
-            config: Arc::clone(&engine.config),
-            scale: engine.facts.node.scale,
+            config: Arc::clone(work.config),
+            scale: work.scale,
             writer: EntryWriter::new(format, 2 * core),
             expiries: Expiries::default(),
             wanted: Vec::new(),

@@ -7,15 +7,15 @@
 //!
 //! The table that takes the place of a removed one has only keys that were made after the cut.
 
-use super::{Snapshot, MOST_AHEAD};
-use crate::Engine;
+use super::{Snapshot, SnapshotWork, Snapshots, MOST_AHEAD};
 use canary::{is_planted, Bug};
 use keyspace::{Key, RemovedKey};
 
-impl Engine {
-    /// Keys are about to be flushed, dropped with their slots, or evicted. [`Engine::after_removals`] has to follow.
+impl SnapshotWork<'_> {
+    /// Keys are about to be flushed, dropped with their slots, or evicted. [`SnapshotWork::after_removals`] has to follow.
     pub fn before_removals(&mut self) {
-        if self.has_snapshot() && !is_planted(Bug::SnapshotLosesRemovedKeys) {
+        if (self.snapshots.is_open() || !self.guests.is_empty()) && !is_planted(Bug::SnapshotLosesRemovedKeys)
+        {
             self.keyspace.keep_removed();
         }
     }
@@ -51,10 +51,11 @@ impl Engine {
             self.send_written();
         }
     }
+}
 
+impl Snapshots {
     /// Whether removed keys take memory until the snapshot has written them, and whether there is room for their copy.
     pub fn may_free_removed(&self) -> bool {
-        self.snapshots.open.as_ref().is_some_and(|it| it.walks.has_removed())
-            && self.snapshots.outstanding < MOST_AHEAD
+        self.open.as_ref().is_some_and(|it| it.walks.has_removed()) && self.outstanding < MOST_AHEAD
     }
 }

@@ -42,15 +42,7 @@ impl Core {
         self.parked.has(Queue::Step)
     }
 
-    /// Begins to read a value in steps: until the end of it, writes of its key wait. None if there is no such key,
-    /// or if its value is small and to be read at once. The key's slot must be this core's, and not lent.
-    pub(super) fn begin_reading(&mut self, db: u16, key: &Key<'_>) -> Option<Reading> {
-        debug_assert!(self.homes.of(key.place.slot) == self.id);
-        let pin = self.engine.keyspace.pin(db, key)?;
-        Some(Reading { pin, hold: self.busy.hold(db, key.bytes) })
-    }
-
-    /// Ends it. The value must be here, not away with its slot.
+    /// Ends the reading of a value. The value must be here, not away with its slot.
     pub(super) fn end_reading(&mut self, reading: Reading) {
         self.engine.keyspace.unpin(reading.pin);
         self.wake(Event::KeyReleased(reading.hold));
@@ -96,7 +88,7 @@ impl Core {
                 false => self.send(home, Message::Batch(batch)),
             };
         }
-        match self.begin_reading(batch.session.db, &Key { bytes: args.get(at), place }) {
+        match self.preparation().begin_reading(batch.session.db, &Key { bytes: args.get(at), place }) {
             Some(reading) => self.dump_some(batch, reading, Dumping::new()),
             None => self.run_again(batch, Work::AtOnce),
         }

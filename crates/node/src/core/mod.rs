@@ -32,7 +32,6 @@
 pub(crate) mod clients;
 pub(crate) mod cross_core;
 mod flow;
-mod huge;
 mod jobs;
 mod memory;
 mod migrate;
@@ -40,6 +39,7 @@ mod pending;
 pub(crate) mod replication;
 mod scripts;
 mod searches;
+mod snapshot;
 mod step;
 mod wait;
 
@@ -565,8 +565,8 @@ impl Core {
             FromControl::AwaitDrops(version) => self.roles.awaited_drops.push(version),
             FromControl::Run(errand) => self.run_errand(*errand),
             FromControl::Cut(cut) => self.start_cut(cut),
-            FromControl::SnapshotTaken { id, bytes } => self.engine.snapshot_taken(id, bytes),
-            FromControl::EndSnapshot(id) => self.engine.end_snapshot(id),
+            FromControl::SnapshotTaken { id, bytes } => self.engine.snapshots.handle_taken(id, bytes),
+            FromControl::EndSnapshot(id) => self.engine.snapshot_work().end(id),
             FromControl::Load(part) => self.load(*part),
             FromControl::Role(version, facts) => self.take_role(version, facts),
             FromControl::HoldWrites(by, version) => self.roles.pending.holds.push((by, Some(version))),
@@ -695,7 +695,7 @@ impl Core {
     pub fn poll_control(&mut self) -> Option<ToControl> {
         self.control
             .pop_front()
-            .or_else(|| self.engine.poll_snapshot_part().map(|part| ToReplication::Snapshot(part).into()))
+            .or_else(|| self.engine.snapshots.poll_part().map(|part| ToReplication::Snapshot(part).into()))
     }
 
     /// The next batch of the log.

@@ -7,6 +7,7 @@
 //! ```
 
 use super::{table, Core};
+use crate::large_values::prepare::Locked;
 use crate::message::{Batch, Work};
 use crate::plan::{Detour, Plan, Planner};
 use commands::table::Trait;
@@ -66,7 +67,8 @@ impl Core {
             // A value that the command would change and that the snapshot lacks is written first. If it is huge, the
             // command waits.
             (Some((_, row)), Plan::Run | Plan::Detour(Detour::Reach))
-                if self.engine.writes_snapshot() && self.read_before_all(session, row, args) =>
+                if self.engine.snapshots.is_open()
+                    && self.preparation().prepare_request(session, row, args, Locked::Nothing) =>
             {
                 self.look_closely(session, args, found)
             }
@@ -80,7 +82,7 @@ impl Core {
         self.locks.are_free()
             && !self.parking.is_changing()
             && self.busy.is_calm()
-            && !self.engine.writes_snapshot()
+            && !self.engine.snapshots.is_open()
     }
 
     /// Whether a command plainly needs no other core.

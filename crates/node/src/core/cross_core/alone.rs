@@ -19,6 +19,7 @@
 
 use crate::connection::Whereabouts;
 use crate::core::{table, Core};
+use crate::large_values::prepare::Locked;
 use crate::locks::Holder;
 use crate::message::{Batch, CalledOff, Message, Purpose, Reopened, Tour};
 use crate::plan::{Detour, Plan};
@@ -193,7 +194,7 @@ impl Core {
             batch.session.in_exec = false;
             let args = batch.commands.args(batch.next);
             match self.plan_locked(&batch.session, args, &self.engine.find(args)) {
-                Plan::Run if !self.waits_for_huge(&batch) => batch.session.in_exec = true,
+                Plan::Run if self.has_prepared_all_keys(&batch) => batch.session.in_exec = true,
                 plan => return self.may_not_begin(batch, plan),
             }
         }
@@ -205,12 +206,23 @@ impl Core {
         }
         let args = batch.commands.args(batch.next);
         match self.plan_locked(&batch.session, args, &self.engine.find(args)) {
-            Plan::Detour(Detour::Home) if !self.waits_for_huge(&batch) => {
+            Plan::Detour(Detour::Home) if self.has_prepared_all_keys(&batch) => {
                 self.engine.log.begin_transaction();
                 self.unroll(batch, true)
             }
             plan => self.may_not_begin(batch, plan),
         }
+    }
+
+    /// Whether the next command of a batch that has got all keys may begin. Otherwise the batch has to give them back.
+    fn has_prepared_all_keys(&mut self, batch: &Batch) -> bool {
+        let args = batch.commands.args(batch.next);
+        let Some((_, row)) = table().find(args).filter(|_| self.engine.snapshot_work().has_any()) else {
+            return true;
+        };
+        // A script may have been rolled back at a value whose key it does not name.
+        !(self.engine.snapshot_work().has_wanted_huge()
+            | self.preparation().prepare_request(&batch.session, row, args, Locked::AllKeys))
     }
 
     /// A script or a transaction has got all keys and may not run. It is refused, or planned again.
@@ -327,7 +339,7 @@ impl Core {
         for keys in self.engine.return_all() {
             self.send(keys.home(), Message::Reopen(Box::new(Reopened { keys, highest: 0 })));
         }
-        self.read_wanted();
+        self.preparation().prepare_wanted();
         self.wake(Event::KeysAtHome);
     }
 
@@ -336,7 +348,7 @@ impl Core {
         self.engine.log.raise(reopened.highest);
         self.engine.take_back_all(reopened.keys);
         self.tours.set_lent_keys(false);
-        self.read_wanted();
+        self.preparation().prepare_wanted();
         self.engine.end_busy_replies();
         self.reopen_here();
         self.wake(Event::KeysAtHome);

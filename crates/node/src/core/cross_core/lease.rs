@@ -22,6 +22,8 @@
 
 use crate::core::step::{Holding, Step};
 use crate::core::{table, Core, Found};
+use crate::large_values::needs::{self, Need};
+use crate::large_values::prepare::Locked;
 use crate::loans::{Borrowed, Taker, Wanted};
 use crate::message::{Batch, Lent, Message, Returned};
 use crate::plan::Detour;
@@ -161,11 +163,10 @@ impl Core {
 
     /// Whether an atomic batch needs locks: its slots are on several cores, or one that is here is taken.
     pub(crate) fn must_lock(&mut self, batch: &Batch) -> bool {
-        if self.engine.writes_snapshot() && !self.locks.exclusive() {
+        if self.engine.snapshots.is_open() && !self.locks.exclusive() {
             // Otherwise a command in its middle would find that it has to wait.
-            self.read_before_changes(&self.wanted_slots(batch).changed, |core, slot| {
-                !core.locks.is_held(slot)
-            });
+            let changed = self.wanted_slots(batch).changed;
+            self.preparation().prepare_all(&changed, Locked::Nothing);
         }
         if self.homes.are_all_at(self.id) && self.locks.are_free() && self.busy.is_empty() {
             return false;
@@ -238,13 +239,15 @@ impl Core {
         }
         let is_lent = |key: &[u8]| slots.binary_search(&(self.id, slot::slot_of(key))).is_ok();
         let outdated = || self.busy.outdated().filter(|(_, key)| is_lent(key)).min();
-        let found = changed.iter().find_map(|(_, db, key)| Some((self.busy.held(*db, key)?, &key[..])));
+        let found =
+            changed.iter().find_map(|Need { db, key, .. }| Some((self.busy.held(*db, key)?, &key[..])));
         found.or_else(outdated).map(|(db, key)| (db, key.to_vec()))
     }
 
     fn lend_now(&mut self, loan: Arc<Loan>) {
-        if self.engine.writes_snapshot() {
-            self.read_before_loan(&loan);
+        if self.engine.snapshots.is_open() {
+            let locked = if loan.runner == self.id { Locked::Slots } else { Locked::LentSlots };
+            self.preparation().prepare_all(&loan.changed, locked);
         }
         if self.busy_key_of(&loan.slots, &loan.changed).is_some() {
             self.locks.release(loan.slots_of(self.id));
@@ -253,7 +256,7 @@ impl Core {
         let mut lent = Vec::new();
         if loan.runner != self.id {
             for slot in loan.slots_of(self.id) {
-                self.engine.note_lending(slot);
+                self.engine.snapshot_work().note_lending(slot);
                 lent.push((slot, self.engine.keyspace.detach(slot)));
             }
         }
@@ -414,9 +417,9 @@ impl Core {
         for (slot, content) in returned.slots {
             self.engine.keyspace.attach(content);
             self.engine.keyspace.watch_slot(slot, self.waiters.has_slot(slot));
-            if self.engine.writes_snapshot() {
-                let huge = self.engine.write_after_lending(slot);
-                self.write_huge_of_slot(huge);
+            if self.engine.snapshots.is_open() {
+                let huge = self.engine.snapshot_work().write_after_lending(slot);
+                self.preparation().write_huge(huge);
             }
         }
         self.locks.release(slots.into_iter());
@@ -431,10 +434,9 @@ fn want_keys(
     want: &mut impl FnMut(Slot),
     changed: &mut Vec<ChangedKey>,
 ) {
-    let _ = row.for_each_key(args, |at| {
-        let slot = slot::slot_of(args.get(at));
-        want(slot);
-        changed.extend(row.may_write().then(|| (slot, db, args.get(at).to_vec())));
+    needs::of_command(db, row, args, |need| {
+        want(need.slot);
+        changed.extend(need.changes.then(|| need.to_owned()));
     });
 }
 

@@ -33,7 +33,7 @@ impl Mixed {
         from: usize,
     ) -> Mixed {
         // A snapshot would have to write each slot whole before it is lent.
-        if homes.holders().count_ones() == 1 || session.transaction.is_some() || engine.writes_snapshot() {
+        if homes.holders().count_ones() == 1 || session.transaction.is_some() || engine.snapshots.is_open() {
             return Mixed::default();
         }
         let mut mixed = Mixed::default();

@@ -16,6 +16,7 @@
 //!    drops the replies from the first such read on, and runs these commands again.
 
 use crate::core::{Core, Found};
+use crate::large_values::prepare::Locked;
 use crate::loans::Taker;
 use crate::locks::{Admits, Delayed, Waiter};
 use crate::message::{CalledOff, Message};
@@ -324,7 +325,10 @@ impl Core {
         }
         let plan = |core: &Core| core.planner(has_slots).plan_command(session, request);
         match plan(self) {
-            Plan::Run if self.engine.writes_snapshot() && self.read_before(session.db, row, args) => {
+            Plan::Run
+                if self.engine.snapshots.is_open()
+                    && self.preparation().prepare_request(session, row, args, Locked::Nothing) =>
+            {
                 plan(self)
             }
             plan => plan,

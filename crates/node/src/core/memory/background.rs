@@ -211,7 +211,7 @@ impl Core {
         // The next command finds room, and its client has heard of what was evicted.
         self.look_at_memory();
         let frees = self.engine.keyspace.background(FREE_STEPS) | self.pay_for_waste();
-        if self.engine.has_ended_readings() {
+        if self.engine.snapshots.has_ended_readings() {
             self.end_unread();
         }
         let loads = self.loading.is_some() && self.load_some();

@@ -340,7 +340,7 @@ impl Eviction {
         let (now_ms, before) = (engine.now().unix_ms(), engine.keyspace.used_memory());
         let of_indexes = engine.facts().indexes.memory() as i64;
         let (merit, overrun) = (self.merit.map(|(merit, _)| merit), self.overrun(used, limit));
-        if engine.may_free_removed() && overrun <= 0 {
+        if engine.snapshots.may_free_removed() && overrun <= 0 {
             // Flushed keys make room as soon as the snapshot has written them.
             return Room::ACCEPT;
         }
@@ -384,7 +384,7 @@ impl Eviction {
             true => FAR_ABOVE_US * STEPS_IN_A_US as usize,
             false => steps(tenacity),
         };
-        engine.before_removals();
+        engine.snapshot_work().before_removals();
         let demand = Demand { bytes, steps: budget, bar };
         let evicted = engine.evict(victims, now_ms, demand, overrun > 0, |slot| locks.is_held(slot));
         let freed = before - engine.keyspace.used_memory();
@@ -395,7 +395,7 @@ impl Eviction {
         self.is_evicting = !is_enough && !evicted.found_none;
         let is_left_to_others = !is_enough && evicted.found_none && elsewhere.has_victims;
         self.needs_others |= self.waits_for.is_some() || is_left_to_others;
-        engine.after_removals();
+        engine.snapshot_work().after_removals();
         let may_find_more = !(evicted.found_none || evicted.are_rare && overrun > 0);
         Room { is_full: !(is_enough || may_find_more || is_left_to_others && !is_far), freed: Some(freed) }
     }

@@ -159,7 +159,7 @@ impl Core {
     pub(crate) fn load_some(&mut self) -> bool {
         if self.homes.slices_of(self.id) != 1 << self.id {
             // A snapshot may keep a key busy, and so its slice in place.
-            self.engine.break_snapshot();
+            self.engine.snapshot_work().break_off();
             self.end_unread();
             return false;
         }
@@ -192,7 +192,7 @@ impl Core {
                 return false;
             };
             loading.current = Some(Loaded { load, bytes: bytes.len(), expired: 0, state, result: Ok(()) });
-            self.engine.break_snapshot();
+            self.engine.snapshot_work().break_off();
             if keys_here == KeysHere::Go {
                 self.engine.keyspace.flush_all();
                 self.engine.reset_hot_keys();

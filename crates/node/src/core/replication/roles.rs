@@ -284,7 +284,11 @@ impl Core {
     pub(crate) fn cut(&mut self, cut: &Cut) {
         self.want_log(cut.keep_log);
         if let Some(format) = cut.snapshot {
-            self.engine.begin_snapshot(cut.id, format, cut.exported.as_deref().unwrap_or(&SlotSet::full()));
+            self.engine.snapshot_work().begin(
+                cut.id,
+                format,
+                cut.exported.as_deref().unwrap_or(&SlotSet::full()),
+            );
             let keys = match &cut.exported {
                 Some(slots) => {
                     self.engine.add_exported(slots);
