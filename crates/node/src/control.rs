@@ -8,8 +8,8 @@
 //! ```
 
 use crate::core::{Errand, LoadPart, Loaded, Ran};
+use crate::large_values::migrate::{Shipment, Shipped};
 use crate::message::{ConnId, Cut};
-use crate::migrate::{Shipment, Shipped};
 use commands::facts::{ProcessFacts, ReplicationFacts};
 use commands::subscribers::Push;
 use commands::{CommandError, Published, Run, Session, Table};

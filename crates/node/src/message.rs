@@ -4,17 +4,17 @@
 //! room, since the core that asked has reserved it (rule R6). Everything large is behind a `Box`, so that a
 //! message is a few words.
 
+use crate::blocking::waiters::{Ticket, WaitId, WaitedKey};
+use crate::clients::presence::{Delay, Presence};
 use crate::control::HeldBy;
-use crate::core::cross_core::alone::Running;
-use crate::core::cross_core::mixed::Mixed;
-use crate::core::replication::own_keys::OwnKey;
 use crate::flow::BatchFlow;
-use crate::migrate::Moving;
+use crate::large_values::migrate::Moving;
+use crate::loans::mixed::Mixed;
+use crate::order::share::Commands;
 use crate::parking::{Instruction, MovingSlices, Progress};
-use crate::presence::{Delay, Presence};
 use crate::relocation::{MoveMessage, Newcomer};
-use crate::share::Commands;
-use crate::waiters::{Ticket, WaitId, WaitedKey};
+use crate::replication::own_keys::OwnKey;
+use crate::tours::all_keys::Running;
 use commands::budget::{self, Budget, NoRoom, SMALL};
 use commands::facts::MoveCheck;
 use commands::later::{Dumping, Restored, Restoring};
@@ -248,10 +248,10 @@ pub struct Batch {
     /// For what it has waited.
     pub delay: Delay,
     /// For what it waits at present.
-    pub waiting: crate::wait::Waiting,
+    pub waiting: crate::waits::Waiting,
 }
 
-/// A command that takes steps (`core/jobs.rs`).
+/// A command that takes steps (`large_values/jobs.rs`).
 pub enum Work {
     /// The work has not begun: the batch travels to the core that does it.
     Begin(Steps),

@@ -1,7 +1,7 @@
 //! Gives flow control (`crate::flow`) its events, and carries out its verdicts.
 
 use super::{table, Core};
-use crate::connection::{Connection, Whereabouts};
+use crate::clients::connection::{Connection, Whereabouts};
 use crate::flow::limit::ClientMemory;
 use crate::flow::{Cause, Deferred, Moved, Verdict};
 use crate::message::ConnId;
@@ -48,7 +48,7 @@ impl Core {
 
     /// At the beginning of a turn: closes the clients that take too much, and lets those go on for which there is memory.
     #[inline]
-    pub(super) fn look_at_flow(&mut self) {
+    pub(crate) fn look_at_flow(&mut self) {
         self.flow.review(&mut self.engine);
         self.close_victims();
         self.flow.ask_for_progress(&mut self.connections, self.engine.now().unix_ms(), &mut self.outputs);
@@ -88,7 +88,7 @@ impl Core {
     }
 
     #[inline]
-    pub(super) fn follow_verdict(&mut self, connection: &mut Connection, verdict: Verdict) {
+    pub(crate) fn follow_verdict(&mut self, connection: &mut Connection, verdict: Verdict) {
         match verdict {
             Verdict::Wait => {}
             Verdict::Run => self.make_runnable(connection),

@@ -1,10 +1,10 @@
-//! Takes the steps of a MIGRATE, and does what they ask for. `crate::migrate` has the rules.
+//! Takes the steps of a MIGRATE, and does what they ask for. `crate::large_values::migrate` has the rules.
 
 use super::Core;
 use crate::control::ToAdmin;
+use crate::large_values::migrate::{Action, Context, Ending, Moving, Shipped};
 use crate::message::{Batch, ConnId, Message, Work};
-use crate::migrate::{Action, Context, Ending, Moving, Shipped};
-use crate::wait::{Event, Queue, Wait};
+use crate::waits::{Event, Queue, Wait};
 use commands::migrate::Migration;
 use commands::statistics::WaitReason;
 use commands::Session;
@@ -13,13 +13,13 @@ use resp::{Args, Reply};
 
 impl Core {
     /// Begins the MIGRATE that is a batch's next command.
-    pub(super) fn begin_migration(&mut self, batch: Box<Batch>, migration: Migration) {
+    pub(crate) fn begin_migration(&mut self, batch: Box<Batch>, migration: Migration) {
         let moving = Moving::new(self.next_name(), migration, batch.commands.args(batch.next), self.cores);
         self.migrate_some(batch, Box::new(moving));
     }
 
     /// Takes the next step of a MIGRATE.
-    pub(super) fn migrate_some(&mut self, mut batch: Box<Batch>, mut moving: Box<Moving>) {
+    pub(crate) fn migrate_some(&mut self, mut batch: Box<Batch>, mut moving: Box<Moving>) {
         let is_paused = self.engine.gates().pause.until_ms != 0;
         let writes_wait = is_paused.then_some(WaitReason::ClientPause).or(self
             .roles
@@ -72,7 +72,7 @@ impl Core {
     }
 
     /// The control plane has sent the keys of a connection's MIGRATE, or has failed to.
-    pub(super) fn shipped(&mut self, conn: ConnId, shipped: Shipped) {
+    pub(crate) fn shipped(&mut self, conn: ConnId, shipped: Shipped) {
         let mut batch = self.take_answered(conn).expect("its batch waits for this");
         let Some(Work::Migrate(moving)) = batch.work.as_deref_mut() else { unreachable!("it migrates") };
         moving.handle_shipped(shipped);

@@ -12,68 +12,53 @@
 //!     seal(number)              rule R1: after this, and not before,
 //!     poll_message, poll_output, poll_control   what leaves
 //!
-//! | folder | files | what they do |
-//! |---|---|---|
-//! | | `step.rs`, `wait.rs`, `flow.rs`, `pending.rs` | one command, from its plan to the engine; batches that cannot go on; flow control; all that may be under way |
-//! | | `jobs.rs`, `migrate.rs`, `huge.rs`, `scripts.rs`, `searches.rs` | commands that take many turns (R13) |
-//! | `clients` | `input.rs`, `half_closed.rs`, `relocate.rs`, `listing.rs`, `access.rs` | connections, from bytes to commands |
-//! | | `blocked.rs`, `pushes.rs`, `hearing.rs` | clients that wait for keys (R7), and Pub/Sub (R14) |
-//! | | `inquiry.rs`, `plain.rs` | what the admin port asks; clients of a plain port, which follow the primary |
-//! | `cross_core` | `travel.rs`, `divide.rs`, `order.rs` | commands for other cores (R8), and the node's order |
-//! | | `lease.rs`, `tour.rs`, `alone.rs` | commands that need slots of several cores (R5), every core (R4) or all keys |
-//! | | `parking.rs` | slices that move when cores park and wake (R15) |
-//! | `replication` | `roles.rs`, `write_pause.rs`, `promotion.rs`, `errand.rs`, `short_errand.rs`, `loading.rs`, `hand_over.rs`, `own_keys.rs` | what replication asks for |
-//! | | `lost_slots.rs` | keys of slots that another node has taken over |
-//! | `memory` | `background.rs`, `missed.rs`, `evict.rs`, `waste.rs`, `indexes.rs` | expiry, eviction, defragmentation, timeouts |
-//!
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
 //! 2. After a lock is released, everybody it made ready runs before any other command of this core.
 
-pub(crate) mod clients;
-pub(crate) mod cross_core;
+mod background;
 mod flow;
-mod jobs;
-mod memory;
 mod migrate;
+mod missed;
 mod pending;
-pub(crate) mod replication;
-mod scripts;
+pub(crate) mod plan;
 mod searches;
 mod snapshot;
-mod step;
+pub(crate) mod step;
+mod travel;
 mod wait;
 
-use self::clients::{hearing, input, inquiry, listing};
-use self::cross_core::{divide, order};
-use self::memory::{background, evict, indexes, waste};
-use self::replication::{errand, loading, roles};
-use crate::blocked::Blocked;
-use crate::busy::Busy;
-use crate::cluster_cache::ClusterCache;
-use crate::connection::Connection;
+use crate::blocking::blocked::Blocked;
+use crate::blocking::waiters::Waiters;
+use crate::clients::cluster_cache::ClusterCache;
+use crate::clients::connection::Connection;
+use crate::clients::spare::SpareBuffers;
+use crate::clients::stage::Stage;
+use crate::clients::{input, inquiry, listing};
 use crate::control::{FromControl, ToAdmin, ToCluster, ToControl, ToReplication};
 use crate::flow::limit::ClientLimit;
 pub use crate::flow::limit::ClientMemory;
 use crate::flow::{FlowControl, ReplyMemory};
+use crate::large_values::busy::Busy;
+use crate::large_values::migrate::Migrations;
 use crate::loans::Loans;
-use crate::locks::{Admits, Locks, Ready, Waiter};
+use crate::memory::{evict, indexes, waste};
 use crate::message::{Batch, ConnId, Message};
-use crate::migrate::Migrations;
+use crate::order::{self, divide};
 use crate::output::{Output, Replies};
 use crate::parking::{Coordinator, Participant, COORDINATOR};
 use crate::plain::PlainClients;
+use crate::pushes::hearing;
 pub use crate::pushes::Post;
 use crate::pushes::Pushes;
 use crate::relocation::missed_pushes::{MissedPushes, Via};
 use crate::relocation::slot_notices::SlotNotices;
 use crate::relocation::Relocation;
-use crate::reports::Reports;
+use crate::replication::{errand, loading, roles};
 use crate::searches::Searches;
-use crate::spare::SpareBuffers;
-use crate::stage::Stage;
 use crate::tours::Tours;
-use crate::wait::{Event, Parked, Queue};
-use crate::waiters::Waiters;
+use crate::waits::locks::{Admits, Locks, Ready, Waiter};
+use crate::waits::reports::Reports;
+use crate::waits::{Event, Parked, Queue};
 use ::replication::log::Sealed;
 pub use background::TICK_MS;
 use commands::facts::{CoreFacts, NodeFacts, PersistenceFacts, PrimaryFacts, ReplicationFacts};
@@ -116,76 +101,76 @@ pub struct Setup {
 
 /// One data core.
 pub struct Core {
-    id: u8,
-    cores: u8,
-    engine: Engine,
+    pub(crate) id: u8,
+    pub(crate) cores: u8,
+    pub(crate) engine: Engine,
     /// How often [`Core::run_runnable`] ran: what a connection may run is counted from one to the next.
-    round: u64,
+    pub(crate) round: u64,
     /// How many commands of clients have been parsed.
-    parsed: u64,
-    homes: slot::Homes,
-    parking: Participant,
+    pub(crate) parsed: u64,
+    pub(crate) homes: slot::Homes,
+    pub(crate) parking: Participant,
     /// Only the first of several cores has one.
-    coordinator: Option<Box<Coordinator>>,
-    locks: Locks,
-    parked: Parked,
+    pub(crate) coordinator: Option<Box<Coordinator>>,
+    pub(crate) locks: Locks,
+    pub(crate) parked: Parked,
     /// This core's part in the node's order, and what it has given to it.
-    order: order::Order,
-    entries: divide::Entries,
-    loans: Loans,
-    tours: Tours,
-    searches: Searches,
-    inquiries: inquiry::Inquiries,
+    pub(crate) order: order::Order,
+    pub(crate) entries: divide::Entries,
+    pub(crate) loans: Loans,
+    pub(crate) tours: Tours,
+    pub(crate) searches: Searches,
+    pub(crate) inquiries: inquiry::Inquiries,
     /// Counts the names that this core has given to loans, tours and waits.
-    names: u64,
+    pub(crate) names: u64,
     /// Batches that go on once whoever made them ready is done.
-    departures: VecDeque<Box<Batch>>,
-    connections: HashMap<ConnId, Box<Connection>, BuildIdHasher>,
-    client_ids: listing::ClientIds,
+    pub(crate) departures: VecDeque<Box<Batch>>,
+    pub(crate) connections: HashMap<ConnId, Box<Connection>, BuildIdHasher>,
+    pub(crate) client_ids: listing::ClientIds,
     /// Connections that are gone and have commands left to run; and whether new ones wait for that.
-    lingering: usize,
-    accept_paused: bool,
-    runnable: VecDeque<ConnId>,
-    replying: Vec<ConnId>,
-    unshared: crate::unshared::Unshared,
-    scratch: input::Scratch,
-    messages: VecDeque<(u8, Message)>,
-    outputs: VecDeque<Output>,
-    control: VecDeque<ToControl>,
-    upkeep: background::Upkeep,
-    highest: u64,
-    relocation: Relocation,
-    missed_pushes: MissedPushes,
-    slot_notices: SlotNotices,
-    plain: PlainClients,
-    spare: SpareBuffers,
+    pub(crate) lingering: usize,
+    pub(crate) accept_paused: bool,
+    pub(crate) runnable: VecDeque<ConnId>,
+    pub(crate) replying: Vec<ConnId>,
+    pub(crate) unshared: crate::clients::unshared::Unshared,
+    pub(crate) scratch: input::Scratch,
+    pub(crate) messages: VecDeque<(u8, Message)>,
+    pub(crate) outputs: VecDeque<Output>,
+    pub(crate) control: VecDeque<ToControl>,
+    pub(crate) upkeep: background::Upkeep,
+    pub(crate) highest: u64,
+    pub(crate) relocation: Relocation,
+    pub(crate) missed_pushes: MissedPushes,
+    pub(crate) slot_notices: SlotNotices,
+    pub(crate) plain: PlainClients,
+    pub(crate) spare: SpareBuffers,
     /// Connections that began a big value in this turn.
-    receiving_big: Vec<ConnId>,
-    pushes: Pushes,
+    pub(crate) receiving_big: Vec<ConnId>,
+    pub(crate) pushes: Pushes,
     /// The clients that wait for keys of this core.
-    waiters: Waiters,
-    blocked: Blocked,
-    hearing: hearing::Hearing,
+    pub(crate) waiters: Waiters,
+    pub(crate) blocked: Blocked,
+    pub(crate) hearing: hearing::Hearing,
     /// Keys whose writes wait.
-    busy: Busy,
-    migrations: Migrations,
-    system_is_short: bool,
-    eviction: evict::Eviction,
-    waste: waste::Waste,
-    unfreed: indexes::Unfreed,
-    clients: ClientLimit,
-    flow: FlowControl,
+    pub(crate) busy: Busy,
+    pub(crate) migrations: Migrations,
+    pub(crate) system_is_short: bool,
+    pub(crate) eviction: evict::Eviction,
+    pub(crate) waste: waste::Waste,
+    pub(crate) unfreed: indexes::Unfreed,
+    pub(crate) clients: ClientLimit,
+    pub(crate) flow: FlowControl,
     /// [`Core::is_calm`], as found before the commands that run now.
-    calm: bool,
-    roles: roles::Roles,
-    reports: Reports,
-    cluster_cache: ClusterCache,
-    loading: Option<Box<loading::Loading>>,
+    pub(crate) calm: bool,
+    pub(crate) roles: roles::Roles,
+    pub(crate) reports: Reports,
+    pub(crate) cluster_cache: ClusterCache,
+    pub(crate) loading: Option<Box<loading::Loading>>,
 }
 
 /// Gone connections with commands left, above which no new connections are taken. Clients that send and close
 /// without waiting for replies would otherwise heap up work that everybody waits behind.
-const LINGERING: usize = 128;
+pub(crate) const LINGERING: usize = 128;
 
 impl Core {
     /// A core without connections and keys. `now` is the time of its start.
@@ -745,7 +730,7 @@ impl Core {
     }
 
     /// Runs everybody whom a release has made ready (invariant 2).
-    fn run_ready(&mut self) {
+    pub(crate) fn run_ready(&mut self) {
         loop {
             // Clients that wait for a key that was touched are served before all others.
             self.wake_waiters();
@@ -823,29 +808,29 @@ impl Core {
     }
 
     /// Returns a name for a loan, a tour or a wait that is unique in the node.
-    fn next_name(&mut self) -> u64 {
+    pub(crate) fn next_name(&mut self) -> u64 {
         self.names += 1;
         self.names << 8 | u64::from(self.id)
     }
 
     /// Tells the control plane something. It leaves with the end of the turn.
-    fn tell(&mut self, message: impl Into<ToControl>) {
+    pub(crate) fn tell(&mut self, message: impl Into<ToControl>) {
         self.control.push_back(message.into());
     }
 
-    fn send(&mut self, to: u8, message: Message) {
+    pub(crate) fn send(&mut self, to: u8, message: Message) {
         debug_assert!(to != self.id);
         self.messages.push_back((to, message));
     }
 
-    fn make_runnable(&mut self, connection: &mut Connection) {
+    pub(crate) fn make_runnable(&mut self, connection: &mut Connection) {
         if !connection.runnable {
             connection.runnable = true;
             self.runnable.push_back(connection.id);
         }
     }
 
-    fn note_replies(&mut self, connection: &mut Connection) {
+    pub(crate) fn note_replies(&mut self, connection: &mut Connection) {
         if connection.stage.is_gone() {
             let (replies, _) = connection.out.take_segments().into_parts();
             self.let_go(replies);
@@ -858,7 +843,7 @@ impl Core {
     }
 
     /// Puts a connection back into the table, or ends it.
-    fn put_back(&mut self, mut connection: Box<Connection>) {
+    pub(crate) fn put_back(&mut self, mut connection: Box<Connection>) {
         self.clients.discount(&mut connection);
         if !self.relocation.is_placed(connection.placement) {
             let Some(staying) = self.relocate(connection) else { return };
@@ -905,13 +890,13 @@ impl Core {
     }
 
     /// The last command of a connection that ends has run.
-    fn forget(&mut self, connection: &Connection) {
+    pub(crate) fn forget(&mut self, connection: &Connection) {
         self.lingering -= usize::from(connection.lingers);
         self.accept_again();
     }
 }
 
 /// The table of commands.
-fn table() -> &'static Table {
+pub(crate) fn table() -> &'static Table {
     Table::standard()
 }

@@ -1,7 +1,7 @@
 //! What may be under way on a core. One list decides whether the core may rest, the node may stop, and slices may move.
 
 use super::Core;
-use crate::wait::Queue;
+use crate::waits::Queue;
 
 /// What unfinished work delays. Work of each kind also delays the kinds above it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,14 +3,14 @@
 use super::Core;
 use crate::control::ToCluster;
 use crate::searches::{Action, Searches};
-use crate::wait::Event;
+use crate::waits::Event;
 use commands::Gathered;
 use engine::Engine;
 use slot::Homes;
 
 impl Core {
     /// Indexes what has changed, does a step for queries, and passes their answers on. Returns whether there is more to do at once.
-    pub(super) fn search_some(&mut self) -> bool {
+    pub(crate) fn search_some(&mut self) -> bool {
         if self.accept_paused {
             self.searches.cancel(|conn| self.connections.get(&conn).is_some_and(|it| it.lingers));
         }
@@ -27,7 +27,7 @@ impl Core {
     }
 
     /// Does the step alone, and leaves the answers to the end of the turn.
-    pub(super) fn step_in_indexes(&mut self) -> bool {
+    pub(crate) fn step_in_indexes(&mut self) -> bool {
         let has_more = self.searches.step(&mut self.engine, &mut self.locks, &self.homes);
         if !self.locks.exclusive() {
             // FT.DROPINDEX DD may have deleted keys.
@@ -37,7 +37,7 @@ impl Core {
     }
 
     /// Gives the searches an input by one of their methods, and does what follows from it.
-    pub(super) fn tell_searches<T>(&mut self, handle: fn(&mut Searches, T, &Engine, &Homes), input: T) {
+    pub(crate) fn tell_searches<T>(&mut self, handle: fn(&mut Searches, T, &Engine, &Homes), input: T) {
         handle(&mut self.searches, input, &self.engine, &self.homes);
         self.act_for_searches();
     }

@@ -10,7 +10,7 @@ impl Core {
     }
 
     /// Lets values go that the snapshot does not read any more.
-    pub(super) fn end_unread(&mut self) {
+    pub(crate) fn end_unread(&mut self) {
         let readings = self.engine.snapshots.take_ended_readings(&self.engine.keyspace);
         readings.into_iter().for_each(|reading| self.end_reading(reading));
         self.run_ready();

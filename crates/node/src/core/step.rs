@@ -7,9 +7,9 @@
 //! ```
 
 use super::{table, Core};
+use crate::core::plan::{Detour, Plan, Planner};
 use crate::large_values::prepare::Locked;
 use crate::message::{Batch, Work};
-use crate::plan::{Detour, Plan, Planner};
 use commands::table::Trait;
 use commands::{Command, CommandError, Later, Run, Session, Transaction};
 use engine::{after_command, begin_command, Found, How, Input, KeysAre, Outcome, Request};
@@ -23,7 +23,7 @@ const NO_DATA: usize = 64;
 
 /// What has become of a batch's next command.
 #[derive(Debug)]
-pub(super) enum Step {
+pub(crate) enum Step {
     /// The command is answered, with its result or an error.
     Answered,
     /// The command has run without an answer: it waits for a key, takes steps, or runs a long script.
@@ -34,7 +34,7 @@ pub(super) enum Step {
 
 /// What is locked for the commands of a batch.
 #[derive(Clone, Copy)]
-pub(super) enum Holding<'a> {
+pub(crate) enum Holding<'a> {
     /// Nothing.
     Nothing,
     /// The slots of a loan, with their homes.
@@ -46,7 +46,7 @@ pub(super) enum Holding<'a> {
 impl Core {
     /// Plans a command for which nothing is locked. `is_calm` is what [`Core::is_calm`] says, or false.
     #[inline(always)]
-    pub(super) fn plan(&mut self, session: &Session, args: Args<'_>, found: &Found, is_calm: bool) -> Plan {
+    pub(crate) fn plan(&mut self, session: &Session, args: Args<'_>, found: &Found, is_calm: bool) -> Plan {
         match found.row {
             // Most commands need no look at locks.
             Some((index, row))
@@ -78,7 +78,7 @@ impl Core {
 
     /// Whether nothing is locked, busy or still to be written: that is how most commands find a core. While one connection's
     /// commands run here, only a client served by [`Core::wake_waiters`] can change it.
-    pub(super) fn is_calm(&self) -> bool {
+    pub(crate) fn is_calm(&self) -> bool {
         self.locks.are_free()
             && !self.parking.is_changing()
             && self.busy.is_calm()
@@ -101,12 +101,12 @@ impl Core {
     }
 
     /// Plans a command for which nothing is locked, and changes nothing.
-    pub(super) fn look_closely(&self, session: &Session, args: Args<'_>, found: &Found) -> Plan {
+    pub(crate) fn look_closely(&self, session: &Session, args: Args<'_>, found: &Found) -> Plan {
         self.plan_with(session, args, found, false)
     }
 
     /// Plans a command for which all its slots are locked.
-    pub(super) fn plan_locked(&self, session: &Session, args: Args<'_>, found: &Found) -> Plan {
+    pub(crate) fn plan_locked(&self, session: &Session, args: Args<'_>, found: &Found) -> Plan {
         self.plan_with(session, args, found, true)
     }
 
@@ -118,7 +118,7 @@ impl Core {
         }
     }
 
-    pub(super) fn planner(&self, all_held: bool) -> Planner<'_> {
+    pub(crate) fn planner(&self, all_held: bool) -> Planner<'_> {
         let Core { engine, homes, locks, busy, .. } = self;
         Planner {
             engine,
@@ -134,7 +134,7 @@ impl Core {
     /// Does what the plan for a command says, as far as that can be done here and now. Returns the detour of a command
     /// that has not run.
     #[inline(always)]
-    pub(super) fn carry_out(
+    pub(crate) fn carry_out(
         &mut self,
         plan: Plan,
         (session, reply): (&mut Session, &mut Reply),
@@ -159,7 +159,7 @@ impl Core {
     }
 
     /// Plans the next command of a batch, and carries the plan out.
-    pub(super) fn step(&mut self, batch: &mut Batch, holding: Holding<'_>) -> Step {
+    pub(crate) fn step(&mut self, batch: &mut Batch, holding: Holding<'_>) -> Step {
         let Batch { origin, commands, session, next, reach, .. } = &mut *batch;
         let args = commands.args(*next);
         let found = self.engine.find(args);
@@ -189,7 +189,7 @@ impl Core {
     }
 
     /// Runs a command for which nothing is locked. The caller has begun the stopwatch, or another command has just ended.
-    pub(super) fn execute(
+    pub(crate) fn execute(
         &mut self,
         session: &mut Session,
         reply: &mut Reply,
@@ -259,7 +259,7 @@ impl Core {
 
     /// Carries out a plan for the next command of a batch. If the command is answered, the one behind it is next. If it has run
     /// without an answer, the batch knows why.
-    pub(super) fn carry_out_next(
+    pub(crate) fn carry_out_next(
         &mut self,
         batch: &mut Batch,
         found: &Found,
@@ -302,7 +302,7 @@ impl Core {
     }
 
     /// Answers the next command of a batch with an error, without running it.
-    pub(super) fn refuse_next(&mut self, batch: &mut Batch, error: CommandError) {
+    pub(crate) fn refuse_next(&mut self, batch: &mut Batch, error: CommandError) {
         let found = self.engine.find(batch.commands.args(batch.next));
         self.carry_out_next(batch, &found, Plan::Refuse(error), Holding::Nothing);
     }
@@ -319,7 +319,7 @@ impl Core {
     }
 
     /// Notes in a batch what has become of its next command, which has just run.
-    pub(super) fn note_outcome(&mut self, batch: &mut Batch, outcome: Outcome) -> Step {
+    pub(crate) fn note_outcome(&mut self, batch: &mut Batch, outcome: Outcome) -> Step {
         match outcome {
             Outcome::Answered => {
                 self.command_ended(batch);
@@ -337,7 +337,7 @@ impl Core {
     }
 
     /// Answers a batch's next command in place of its handler; `write` says whether it has succeeded.
-    pub(super) fn answer(&mut self, batch: &mut Batch, write: impl FnOnce(&mut Core, &mut Reply) -> bool) {
+    pub(crate) fn answer(&mut self, batch: &mut Batch, write: impl FnOnce(&mut Core, &mut Reply) -> bool) {
         let Batch { commands, session, reply, next, .. } = batch;
         let (index, row) = table().find(commands.args(*next)).expect("it was planned");
         self.engine.begin_measuring();

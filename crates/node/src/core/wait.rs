@@ -1,12 +1,12 @@
-//! Parks batches and wakes them. `crate::wait` has the table of all waits.
+//! Parks batches and wakes them. `crate::waits` has the table of all waits.
 
 use super::Core;
-use crate::connection::Whereabouts;
-use crate::locks::Waiter;
+use crate::clients::connection::Whereabouts;
+use crate::clients::presence::Delay;
 use crate::message::{Batch, ConnId};
 use crate::plain;
-use crate::presence::Delay;
-use crate::wait::{Event, Queue, Wait};
+use crate::waits::locks::Waiter;
+use crate::waits::{Event, Queue, Wait};
 use commands::statistics::WaitReason;
 use commands::Now;
 use std::cmp::Reverse;
@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 
 impl Core {
     /// Parks a batch until its next command has what it waits for.
-    pub(super) fn park(&mut self, mut batch: Box<Batch>, wait: Wait) {
+    pub(crate) fn park(&mut self, mut batch: Box<Batch>, wait: Wait) {
         self.note_wait(&mut batch, wait.reason());
         let is_paused = self.engine.gates().pause.until_ms != 0 || self.roles.holds.are_long();
         batch.delay = batch.delay.max(match wait {
@@ -49,7 +49,7 @@ impl Core {
 
     /// Counts the time for which a batch has waited. From here on it waits for this reason, or for none.
     #[inline]
-    pub(super) fn note_wait(&mut self, batch: &mut Batch, reason: Option<WaitReason>) {
+    pub(crate) fn note_wait(&mut self, batch: &mut Batch, reason: Option<WaitReason>) {
         let now_us = self.engine.now().unix_us;
         batch.waiting.change(reason, now_us, &mut self.engine.totals_mut().waits);
     }
@@ -71,7 +71,7 @@ impl Core {
 
     /// Wakes the batches at the gates, in their order, if one of these has opened. Nothing else has to tell of a change of the gates.
     #[inline]
-    pub(super) fn review_gates(&mut self) {
+    pub(crate) fn review_gates(&mut self) {
         if self.parked.has_gate_opened(self.engine.gates()) {
             self.wake(Event::AskGatesAgain);
         } else if self.parked.has(Queue::Gate) {
@@ -80,7 +80,7 @@ impl Core {
     }
 
     /// Gives back a batch whose last reply is a report, or parks it until the report holds on all cores.
-    pub(super) fn pass_report(&mut self, batch: Box<Batch>, shows_role: bool) -> Option<Box<Batch>> {
+    pub(crate) fn pass_report(&mut self, batch: Box<Batch>, shows_role: bool) -> Option<Box<Batch>> {
         // No core applies a change while a transaction has all keys.
         if batch.has_all_keys() || !self.reports_wait(shows_role) {
             return Some(batch);
@@ -89,13 +89,13 @@ impl Core {
         None
     }
 
-    pub(super) fn reports_wait(&mut self, shows_role: bool) -> bool {
+    pub(crate) fn reports_wait(&mut self, shows_role: bool) -> bool {
         let (applied, now_ms) = (&self.engine.facts().node.applied, self.engine.now().unix_ms());
         self.reports.must_wait(applied, now_ms, shows_role, self.parked.has(Queue::Report))
     }
 
     /// Lets the batches go on that have waited for an event. They run when the caller is done ([`Core::run_ready`]).
-    pub(super) fn wake(&mut self, event: Event) {
+    pub(crate) fn wake(&mut self, event: Event) {
         match event {
             Event::AskGatesAgain => {
                 self.parked.gate_ticks = 0;
@@ -174,7 +174,7 @@ impl Core {
     }
 
     /// Takes the batch of a connection or an inquiry that has waited for the control plane, if it has.
-    pub(super) fn take_answered(&mut self, conn: ConnId) -> Option<Box<Batch>> {
+    pub(crate) fn take_answered(&mut self, conn: ConnId) -> Option<Box<Batch>> {
         let Some(connection) = self.connections.get_mut(&conn) else { return self.inquiries.remove(&conn) };
         match std::mem::replace(&mut connection.whereabouts, Whereabouts::Away) {
             Whereabouts::Waiting(batch) => Some(batch),

@@ -7,7 +7,7 @@
 //!    when INFO or `maxmemory` want it.
 //! 2. For `maxmemory`, the connections themselves count like keys. Their buffers belong to the buffer budget.
 
-use crate::connection::{Connection, Connections};
+use crate::clients::connection::{Connection, Connections};
 use crate::message::ConnId;
 
 /// What clients take.

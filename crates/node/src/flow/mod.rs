@@ -16,7 +16,7 @@ mod pace;
 
 pub use pace::{Cause, Moved, Verdict, INPUT_KEPT, REPLIES_KEPT};
 
-use crate::connection::{Connection, Connections, Whereabouts};
+use crate::clients::connection::{Connection, Connections, Whereabouts};
 use crate::message::{Batch, ConnId};
 use crate::output::Output;
 use commands::budget::{Buffers, Holding, Overdrawn, Ticket, LITTLE, SMALL};

@@ -2,3 +2,7 @@
 
 pub(crate) mod needs;
 pub(crate) mod prepare;
+
+pub(crate) mod busy;
+pub(crate) mod jobs;
+pub(crate) mod migrate;

@@ -11,8 +11,8 @@
 //!    core can, and its copy waits for the receiver.
 
 use super::needs::{self, Need};
-use crate::busy::Busy;
-use crate::locks::Locks;
+use crate::large_values::busy::Busy;
+use crate::waits::locks::Locks;
 use commands::{Command, Session};
 use engine::{Engine, Reading, Snapshots};
 use keyspace::Key;

@@ -17,7 +17,9 @@
 //! 4. A change is called off if a core takes too long to prepare. Nothing has moved then.
 //! 5. All cores are active during long work, and as long again afterwards (`long_work.rs`).
 //!
-//! Not here: how many cores are wanted (`server`); what moves with a slice (`core/cross_core/parking.rs`). Pure: no clock, no I/O.
+//! Not here: how many cores are wanted (`server`); what moves with a slice (`parking/move_slices.rs`). Pure: no clock, no I/O.
+
+mod move_slices;
 
 mod coordinator;
 mod long_work;
@@ -26,8 +28,8 @@ mod participant;
 pub use coordinator::Coordinator;
 pub use participant::Participant;
 
+use crate::blocking::waiters::Waiters;
 use crate::searches::SliceJobs;
-use crate::waiters::Waiters;
 use slot::{Homes, Slot};
 
 /// The core that leads all changes. It never parks.

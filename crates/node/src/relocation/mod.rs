@@ -15,14 +15,16 @@
 //! 3. No command or reply is lost or overtaken. A connection leaves when none of its commands is under way and all replies are in
 //!    the socket. A client that does not read them in time stays.
 //! 4. A connection on its way is in no core's list of clients. A tour that may have missed it is repeated (`MoveCheck`).
-//! 5. A SUBSCRIBE may be in the unread input. So PUBLISH waits for the moves that have begun before it (`core/clients/hearing.rs`).
+//! 5. A SUBSCRIBE may be in the unread input. So PUBLISH waits for the moves that have begun before it (`pushes/hearing.rs`).
 //!
-//! Not here: the table of connections, and messages (`core/clients/relocate.rs`).
+//! Not here: the table of connections, and messages (`relocation/relocate.rs`).
+
+mod relocate;
 
 pub mod missed_pushes;
 pub mod slot_notices;
 
-use crate::connection::{Connection, Whereabouts};
+use crate::clients::connection::{Connection, Whereabouts};
 use crate::flow::INPUT_KEPT;
 use crate::message::ConnId;
 use commands::facts::{ClientCores, ClientFlags};
@@ -435,7 +437,7 @@ fn can_leave(connection: &Connection) -> bool {
 /// Returns whether another core could serve a connection.
 fn is_movable(connection: &Connection) -> bool {
     let session = &connection.session;
-    let is_open = connection.stage == crate::stage::Stage::Open;
+    let is_open = connection.stage == crate::clients::stage::Stage::Open;
     let has_many_subscriptions = session
         .subscriptions
         .as_ref()

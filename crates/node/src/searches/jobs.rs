@@ -1,7 +1,7 @@
 //! The work of a core in its indexes: jobs for queries, scans and tidying, a step in each turn. The rules are those of `searches.rs`.
 
 use super::WaveId;
-use crate::locks::Locks;
+use crate::waits::locks::Locks;
 use commands::indexing::{Answer, Job};
 use commands::CommandError;
 use engine::Engine;

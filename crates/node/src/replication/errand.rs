@@ -1,0 +1,134 @@
+//! Errands: commands that the control plane has run on the keys, as a client without a connection.
+//!
+//! ```text
+//!     FromControl::Run(Errand) --> a batch as any other: travels, locks, tours --> ToControl::Ran
+//! ```
+//!
+//! This is how a replica applies its primary's stream: what the primary decided passes every gate of this node
+//! (`Session::stream`), waits for slots that are taken, and never for a key.
+//!
+//! 1. Commands of an errand take effect in their order; those of different errands in any.
+//! 2. An atomic errand over several cores holds all its slots from its first command to its last.
+//! 3. An errand can end with its first command that fails, even in the middle of a transaction.
+//! 4. Slices may move while an errand is on its way or waits. So what it needs never depends on where they are when it starts.
+
+use crate::control::ToReplication;
+use crate::core::{table, Core};
+use crate::message::{Batch, ConnId};
+use crate::tours::all_keys::Running;
+use commands::{Product, ReplyMode, Session, StreamErrors};
+use resp::{OwnedBatch, Reply};
+
+/// Commands for a core to run.
+#[derive(Debug, Default)]
+pub struct Errand {
+    /// Comes back with [`Ran`]: unique among errands that are out, below 2^63.
+    pub ticket: u64,
+    /// The database in which the first command begins.
+    pub db: u16,
+    /// The commands.
+    pub commands: OwnedBatch,
+    /// Whether nobody may see some of them done and others not.
+    pub atomic: bool,
+    /// Whether the core has all keys of the node meanwhile: that is quickest if several commands have keys on several cores.
+    pub alone: bool,
+    /// Whether no command runs after one has failed.
+    pub stops_at_error: bool,
+    /// Whether the commands come from the source of an atomic slot migration. They wait and are refused as writes of clients are.
+    pub is_import: bool,
+    /// The server that the commands come from.
+    pub product: Product,
+}
+
+/// The result of an errand.
+#[derive(Debug)]
+pub struct Ran {
+    /// Whose.
+    pub ticket: u64,
+    /// Commands that were answered with an error.
+    pub errors: StreamErrors,
+}
+
+impl ConnId {
+    /// Connections of clients leave this bit alone: their high half is a place in a table.
+    const ERRAND: u64 = 1 << 63;
+
+    /// The name of an errand among connections.
+    pub(crate) fn of_errand(ticket: u64) -> ConnId {
+        ConnId(ticket | ConnId::ERRAND)
+    }
+
+    /// The errand of this name, if it is none of a connection.
+    pub(crate) fn errand(self) -> Option<u64> {
+        (self.0 & ConnId::ERRAND != 0).then_some(self.0 & !ConnId::ERRAND)
+    }
+}
+
+impl Batch {
+    /// Goes on behind the command that has ended. If that is an errand's first to fail, it may be the last.
+    #[inline]
+    pub(crate) fn pass_command(&mut self) {
+        self.next += 1;
+        let Some(errors) = self.session.stream.as_mut().filter(|errors| errors.count > 0) else { return };
+        if errors.command.is_none() {
+            let args = self.commands.args(self.next - 1);
+            let row = table().find(args).map(|(_, row)| row);
+            errors.command = Some((self.next - 1, row.map_or("", |row| row.name)));
+            errors.key = row.and_then(|row| args.try_get(row.first_key(args)?)).map(<[u8]>::to_vec);
+        }
+        if errors.stops {
+            self.next = self.commands.len();
+        }
+    }
+}
+
+impl Core {
+    /// Starts an errand.
+    pub(crate) fn run_errand(&mut self, errand: Errand) {
+        let alone = errand.alone && self.cores > 1;
+        let mut batch = self.errand_batch(errand);
+        if alone {
+            batch.transaction = Some(Box::new(Running::of_errand(batch.commands.len())));
+            batch.session.in_exec = true;
+        }
+        self.departures.push_back(batch);
+    }
+
+    pub(crate) fn errand_batch(&self, errand: Errand) -> Box<Batch> {
+        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, product, .. } = errand;
+        let stream = Some(Box::new(StreamErrors {
+            stops: stops_at_error,
+            is_import,
+            product,
+            ..StreamErrors::default()
+        }));
+        let session = Session { db, reply_mode: ReplyMode::Off, stream, ..Session::nobody() };
+        let reply = Reply::new(session.protocol);
+        Box::new(Batch {
+            origin: self.id,
+            conn: ConnId::of_errand(ticket),
+            session,
+            commands,
+            next: 0,
+            reply,
+            flow: Default::default(),
+            highest: 0,
+            reach: None,
+            wait: None,
+            atomic,
+            mixed: Default::default(),
+            transaction: None,
+            work: None,
+            asked_us: 0,
+            presence: Default::default(),
+            delay: Default::default(),
+            waiting: Default::default(),
+        })
+    }
+
+    /// An errand is done.
+    pub(crate) fn errand_is_home(&mut self, ticket: u64, batch: Box<Batch>) {
+        let errors = batch.session.stream.map(|errors| *errors).unwrap_or_default();
+        self.tell(ToReplication::Ran(Ran { ticket, errors }));
+    }
+}

@@ -1,0 +1,216 @@
+//! Scripts that take longer than a moment.
+//!
+//! ```text
+//!     EVAL runs for 2 ms and has not ended --> it has this core: all others wait --> 2 ms more at the end of each turn
+//!     after `busy-reply-threshold`         --> others are answered with BUSY, but for SCRIPT KILL and the like
+//! ```
+//!
+//! 1. While a script has the core nothing else touches its keys. Shares of the node's order wait; once others are answered
+//!    with BUSY, so are the commands of shares, and tours and loans are called off.
+//!    Other cores then answer commands without keys with BUSY, so that health checks see it, and go on serving their keys.
+//! 2. A script that names keys of several cores borrows their slots (`loans/lend.rs`). If it takes long with them, or if any script
+//!    needs keys of other cores that it has not named, it begins again when all keys of the node are here (`tours/all_keys.rs`).
+//! 3. A script that calls INFO or the like waits for a tour. That tour locks nothing, so it waits for nobody.
+//! 4. A script that calls CLUSTER INFO or the like waits for the cluster's thread, whose reply waits for no core.
+//! 5. A long script on a core with the slices of parked cores is rolled back if it can be, and begins again when all cores are
+//!    active. That happens once a call, and before any client gets BUSY, so a SCRIPT KILL in answer to BUSY finds the script.
+
+use crate::control::ControlRequest;
+use crate::core::plan::Plan;
+use crate::core::step::Holding;
+use crate::core::{table, Core};
+use crate::message::{Batch, ConnId, Message, Purpose, Tour, Work};
+use crate::output::Output;
+use crate::replication::errand::Errand;
+use crate::tours::all_keys::Running;
+use crate::waits::locks::Holder;
+use crate::waits::{Event, Queue, Wait};
+use cluster::LogLevel;
+use commands::{Command, Run, Session};
+use engine::{CoreState, Scope, ScriptStop};
+use resp::{OwnedBatch, Protocol};
+
+impl Core {
+    /// Returns what a script that begins or is resumed has to know about this core.
+    pub(crate) fn state_for_script(&self, holding: Holding<'_>) -> CoreState {
+        let is_free = self.busy.is_empty() && !self.locks.has_taken_slots() && !self.tours.has_lent_keys();
+        let scope = match holding {
+            Holding::Slots(_) => Scope::Loan,
+            _ if is_free => Scope::Core,
+            _ => Scope::NamedSlots,
+        };
+        let clock = self.engine.gates().busy_script.map(|_| self.engine.now());
+        CoreState { scope, busy: self.busy.all(), clock }
+    }
+
+    /// A batch's next command runs a script, which has stopped before its end.
+    pub(crate) fn script_has_stopped(&mut self, batch: &mut Batch, why: ScriptStop) {
+        match why {
+            ScriptStop::Suspended => {
+                if !self.locks.exclusive() {
+                    self.locks.take_core();
+                }
+                batch.work = Some(Box::new(Work::Script));
+            }
+            ScriptStop::NeedsAllKeys => self.need_all_keys(batch),
+        }
+    }
+
+    /// Whether a batch's next command is a script for which it is of no use to borrow slots.
+    pub(crate) fn script_needs_all_keys(&self, batch: &Batch) -> bool {
+        let args = batch.commands.args(batch.next);
+        let Some((_, &Command { run: Run::Script(call), .. })) = table().find(args) else { return false };
+        batch.atomic || self.engine.reaches_further(call, args)
+    }
+
+    /// A batch's next command is to run when all keys of the node are here.
+    pub(crate) fn need_all_keys(&mut self, batch: &mut Batch) {
+        batch.transaction = Some(Box::new(Running::of_script(batch.next + 1)));
+        batch.session.in_exec = true;
+    }
+
+    /// The script of a batch's next command has this core until it ends.
+    pub(crate) fn keep_script(&mut self, batch: Box<Batch>) {
+        let args = batch.commands.args(batch.next);
+        self.engine.show_suspended_script(&batch.session, args);
+        self.park(batch, Wait::In(Queue::Script));
+    }
+
+    /// Lets the script that has this core run for a while. Whether there is one.
+    pub(crate) fn go_on_with_script(&mut self) -> bool {
+        let Some(mut batch) = self.parked.pop(Queue::Script) else { return false };
+        if let Some((command, protocol)) = self.engine.poll_question_of_script() {
+            match table().find(command.args(0)).is_some_and(|(_, row)| commands::only_shows_cluster(row)) {
+                true => self.ask_cluster_for_script(&batch, command, protocol),
+                false => self.start_tour_of_script(command),
+            }
+        }
+        let is_killed = self.engine.kill_script_if_asked();
+        if !is_killed && self.script_should_wake_cores() && self.engine.roll_back_for_waking() {
+            // Caches may have to hear of changes that were undone.
+            self.pass_on(batch.session.id);
+            batch.work = Some(Box::new(Work::AtOnce));
+            self.park(batch, Wait::In(Queue::Cores));
+            self.open_after_script();
+            return true;
+        }
+        self.look_at_time_of_script();
+        batch.work = None;
+        let found = self.engine.find(batch.commands.args(batch.next));
+        self.carry_out_next(&mut batch, &found, Plan::Run, Holding::Nothing);
+        if batch.work.is_some() {
+            self.keep_script(batch);
+            return true;
+        }
+        // A script that is not answered begins again with all keys.
+        self.departures.push_back(batch);
+        self.open_after_script();
+        true
+    }
+
+    /// Whether the suspended script is long, and there are parked cores that can wake (rule 5). None can while a script is stuck.
+    fn script_should_wake_cores(&self) -> bool {
+        self.active_cores() < self.cores
+            && (self.engine.has_long_script() || self.overdue_script_ms().is_some())
+            && !self.engine.script_waits()
+            && self.engine.facts().node.scripts.stuck().is_none()
+    }
+
+    /// Lets other commands run, after the suspended script has ended or was rolled back.
+    fn open_after_script(&mut self) {
+        self.engine.forget_suspended_script();
+        // Otherwise the core was taken for a transaction around the script.
+        if self.locks.has_core(Holder::Script) {
+            self.reopen_here();
+        }
+        if self.cores == 1 {
+            // A tour that has waited comes before the next script, as it does where there are several cores.
+            self.catch_up(0);
+        }
+        self.run_ready();
+    }
+
+    /// Sends a command of a batch's script to the cluster's thread. The reply comes under the name of an errand.
+    fn ask_cluster_for_script(&mut self, batch: &Batch, command: OwnedBatch, protocol: Protocol) {
+        let session = Session { protocol, transaction: None, ..batch.session.clone() };
+        let conn = ConnId::of_errand(0);
+        let routing = self.engine.facts().routing.clone();
+        self.tell(Box::new(ControlRequest { core: self.id, conn, session, command, routing, highest: 0 }));
+    }
+
+    fn start_tour_of_script(&mut self, commands: OwnedBatch) {
+        let mut batch = self.errand_batch(Errand { commands, ..Errand::default() });
+        let mut running = Running::of_errand(1);
+        running.has_all_keys = true;
+        batch.transaction = Some(Box::new(running));
+        let tour = Tour::new(self.next_name(), Purpose::Script, self.homes.all_cores(), false, batch);
+        self.send_tour(0, tour);
+    }
+
+    /// Returns for how long the suspended script has run, if that is beyond `busy-reply-threshold`. A threshold of 0 is never reached.
+    fn overdue_script_ms(&self) -> Option<u64> {
+        let ms =
+            self.engine.now().unix_ms().saturating_sub(self.engine.facts().slow_script.as_ref()?.since_ms);
+        (1..=ms).contains(&self.engine.config().busy_reply_threshold()).then_some(ms)
+    }
+
+    /// Begins to answer other clients with BUSY once the script is overdue.
+    fn look_at_time_of_script(&mut self) {
+        let ms = self.overdue_script_ms().filter(|_| self.engine.gates().busy_script.is_none());
+        let (Some(ms), Some(script)) = (ms, &self.engine.facts().slow_script) else { return };
+        let (kill, name) = (if script.is_function { "FUNCTION KILL" } else { "SCRIPT KILL" }, &script.name);
+        let text = format!(
+            "Slow script detected: still in execution after {ms} milliseconds. You can try killing the script using the \
+             {kill} command. Script name is: {}.",
+            String::from_utf8_lossy(name)
+        );
+        let is_function = script.is_function;
+        self.outputs.push_back(Output::Log(LogLevel::Warning, text));
+        self.engine.facts().node.scripts.set_stuck(self.id, is_function);
+        if self.engine.has_borrowed_keys() {
+            for core in slot::ones(self.homes.holders() & !(1 << self.id)) {
+                self.send(core, Message::SlowScript(is_function));
+            }
+        }
+        self.refuse_because_of_script(is_function);
+    }
+
+    /// The script that has the keys of this core, too, takes long.
+    pub(crate) fn hears_of_slow_script(&mut self, is_function: bool) {
+        if self.tours.has_lent_keys() {
+            self.refuse_because_of_script(is_function);
+        }
+    }
+
+    /// Ends the refusals for a script that has the keys of this core, and has ended. Its caller may have the reply before the keys
+    /// are back, and commands wait for these.
+    #[inline]
+    pub(crate) fn review_slow_script(&mut self) {
+        if self.engine.gates().busy_script.is_some()
+            && self.tours.has_lent_keys()
+            && self.engine.facts().node.scripts.stuck().is_none()
+        {
+            self.engine.end_busy_replies();
+        }
+    }
+
+    /// Commands are answered with BUSY from here on, also those that wait.
+    fn refuse_because_of_script(&mut self, is_function: bool) {
+        self.engine.begin_busy_replies(is_function);
+        self.wake(Event::ScriptIsStuck);
+        self.run_ready();
+    }
+
+    /// Writes to the log what scripts have said.
+    pub(crate) fn log_of_scripts(&mut self) {
+        for (level, text) in self.engine.take_script_lines() {
+            let level = match level {
+                script::LogLevel::Debug => LogLevel::Debug,
+                script::LogLevel::Verbose => LogLevel::Verbose,
+                script::LogLevel::Notice => LogLevel::Notice,
+                script::LogLevel::Warning => LogLevel::Warning,
+            };
+            self.outputs.push_back(Output::Log(level, String::from_utf8_lossy(&text).into_owned()));
+        }
+    }
+}
