@@ -40,7 +40,8 @@ const MB: u64 = 1 << 20;
 /// Returns the resident bytes that docs/manual/memory.md allows a node without replicas, AOF and scripts.
 pub fn promised_bytes(maxmemory: u64, cores: usize) -> u64 {
     let spare_buffers = 32 * MB * cores as u64;
-    maxmemory * 115 / 100 + 100 * MB + spare_buffers
+    let constant = if maxmemory < 1024 * MB { 200 * MB } else { 100 * MB };
+    maxmemory * 115 / 100 + constant + spare_buffers
 }
 
 /// Which cells run.

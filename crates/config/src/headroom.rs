@@ -31,7 +31,7 @@ impl Config {
         // A node that is limited from outside may not know of that, so a small `maxmemory` stands for a small container.
         let by_maxmemory =
             if self.maxmemory() == 0 { u64::MAX } else { (self.maxmemory() / 3).max(64 * MIB) };
-        let hard_bytes = limit.hard_bytes.min(by_maxmemory).min((self.headroom() / 4).max(16 * MIB));
+        let hard_bytes = limit.hard_bytes.min(by_maxmemory).min((self.headroom() / 4).max(32 * MIB));
         OutputLimit { hard_bytes, ..limit }
     }
 
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn the_defaults_fit_beside_the_maxmemory_of_init() {
-        for (memory_mb, expected) in [(384, [38, 28, 115]), (512, [51, 38, 153]), (16_384, [780, 256, 1024])]
+        for (memory_mb, expected) in [(384, [38, 32, 115]), (512, [51, 38, 153]), (16_384, [780, 256, 1024])]
         {
             let config = node(memory_mb, &[("maxmemory", "70%")]);
             assert_eq!((limits(&config), config.warning_of_memory()), (expected, None));

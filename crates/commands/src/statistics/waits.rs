@@ -1,7 +1,7 @@
 //! The reasons for which the node lets a client wait, and for how long it has.
 //!
 //! A wait that a client has asked for, as by BLPOP or WAIT, has no reason here. Neither has the time that a command takes to run.
-//! `engine::admission::waits` says which commands wait for the reasons that are gates, and `node::wait` has the others.
+//! `engine::admission::waits` says which commands wait for the reasons that are gates, and `node::waits` has the others.
 
 /// Why a client waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

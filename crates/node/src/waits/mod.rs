@@ -23,7 +23,7 @@
 //!
 //! [`Wait::reason`] gives each wait its reason, under which INFO shows its time.
 //!
-//! A batch that makes a tour does not wait by itself: it is a part of the tour (`tours.rs`).
+//! A batch that makes a tour does not wait by itself: it is a part of the tour (`tours`).
 
 pub mod locks;
 pub(crate) mod reports;
