@@ -113,6 +113,7 @@ CELLS ?=
 # CORES (by default 1 and 8), JOBS, SEED, and as PART a number of calls that are drawn.
 COMMANDS ?=
 WAYS ?=
+HABITS ?=
 VERBOSE ?= no
 # How often `make test-stops` stops a cluster, with snapshots alone and again with an AOF.
 STOPS ?= 20
@@ -269,10 +270,10 @@ test-moments: reference namespaces test-build ## Cross every event of a node wit
 	@RINGSLOT_CELLS="$(CELLS)" cargo test --workspace --test suites -- --nocapture --ignored moments::every_cell
 
 .PHONY: test-memory
-test-memory: compiler $(if $(BINARY),,build) ## Repeat every command with large values beside a cache, and judge the memory [COMMANDS WAYS CORES SEED PART JOBS VERBOSE BINARY ENGINE]
+test-memory: compiler peers $(if $(BINARY),,build) ## Repeat every command with large values beside a cache, and compare ordinary clients with Valkey [COMMANDS WAYS HABITS CORES SEED PART JOBS VERBOSE BINARY ENGINE]
 	@cargo build --workspace --test suites --bin memory
 	RINGSLOT_BIN="$(abspath $(or $(BINARY),$(TARGET)/fast/ringslot))" "$(TARGET)/debug/memory" --commands "$(COMMANDS)" \
-	    --ways "$(WAYS)" --cores "$(if $(filter file,$(origin CORES)),1 8,$(CORES))" --seed $(or $(SEED),1) --jobs $(JOBS) \
+	    --ways "$(WAYS)" --habits "$(HABITS)" --cores "$(if $(filter file,$(origin CORES)),1 8,$(CORES))" --seed $(or $(SEED),1) --jobs $(JOBS) \
 	    --verbose $(VERBOSE) $(if $(PART),--part $(PART))
 
 .PHONY: test-stops

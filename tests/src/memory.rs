@@ -9,10 +9,12 @@
 //! ```
 //!
 //! A *cell* is one call, repeated in one way on a node with one number of cores. docs/internals/memory-test.md tells what is
-//! checked, and how a command gets its call.
+//! checked, and how a command gets its call. The second half, `ordinary`, compares with Valkey under the `habits` of ordinary clients.
 
 mod calls;
 mod fill;
+mod habits;
+mod ordinary;
 mod request;
 mod skimmer;
 mod stage;
@@ -27,6 +29,7 @@ use std::time::Instant;
 
 use crate::random::Random;
 use calls::{Call, Calls};
+pub use habits::Habit;
 use request::Prepared;
 use stage::{Stage, Theatre};
 pub use ways::Way;
@@ -55,6 +58,8 @@ pub struct Options {
     pub commands: Vec<String>,
     /// The ways. If there is none, all run.
     pub ways: Vec<Way>,
+    /// The habits of ordinary clients. With habits alone, no call runs. With commands or ways alone, no habit does.
+    pub habits: Vec<Habit>,
     /// How many calls are drawn from these. A fill of one size counts as a call.
     pub part: Option<usize>,
     /// How many nodes are tested at a time.
@@ -70,6 +75,7 @@ impl Default for Options {
             seed: 1,
             commands: Vec::new(),
             ways: Vec::new(),
+            habits: Vec::new(),
             part: None,
             jobs: 2,
             is_verbose: false,
@@ -78,6 +84,10 @@ impl Default for Options {
 }
 
 impl Options {
+    fn wants_all(&self) -> bool {
+        self.commands.is_empty() && self.ways.is_empty() && self.habits.is_empty()
+    }
+
     fn wants(&self, call: &Call) -> bool {
         let matches = |pattern: &String| {
             let pattern = pattern.to_lowercase();
@@ -101,8 +111,23 @@ pub struct Report {
     pub failures: Vec<String>,
 }
 
+impl Report {
+    fn add(&mut self, other: Report) {
+        self.cells += other.cells;
+        self.failures.extend(other.failures);
+    }
+}
+
 /// Runs the chosen cells on the subject, and prints each failure at once.
 pub fn run(options: &Options) -> Report {
+    let has_only_habits =
+        !options.habits.is_empty() && options.commands.is_empty() && options.ways.is_empty();
+    let mut report = if has_only_habits { Report::default() } else { run_calls(options) };
+    report.add(ordinary::run(options));
+    report
+}
+
+fn run_calls(options: &Options) -> Report {
     let calls = Calls::of(&Theatre::new(options.cores, options.seed).table());
     let mut report = Report { cells: 0, failures: calls.gaps.clone() };
     report.failures.iter().for_each(|gap| println!("FAILED {gap}"));
@@ -117,9 +142,7 @@ pub fn run(options: &Options) -> Report {
     };
     thread::scope(|scope| {
         for job in (0..options.jobs).map(|_| scope.spawn(work)).collect::<Vec<_>>() {
-            let Report { cells, failures } = job.join().expect("the panic of a cell is caught");
-            report.cells += cells;
-            report.failures.extend(failures);
+            report.add(job.join().expect("the panic of a cell is caught"));
         }
     });
     report

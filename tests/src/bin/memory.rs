@@ -6,11 +6,12 @@
 
 use std::process::ExitCode;
 
-use ringslot_tests::memory::{run, Options, Way};
+use ringslot_tests::memory::{run, Habit, Options, Way};
 use ringslot_tests::options::from_command_line;
 
-const USAGE: &str = "memory [--cores 1,8] [--commands NAME,PREFIX*,...] [--ways NAME,...] [--seed N] \
-                     [--part CALLS] [--jobs N] [--verbose yes|no]";
+const USAGE: &str =
+    "memory [--cores 1,8] [--commands NAME,PREFIX*,...] [--ways NAME,...] [--habits NAME,...] \
+                     [--seed N] [--part CALLS] [--jobs N] [--verbose yes|no]";
 
 fn main() -> ExitCode {
     let (all_cores, options) = from_command_line(parse, USAGE);
@@ -28,7 +29,10 @@ fn main() -> ExitCode {
         }
     }
     if code != ExitCode::SUCCESS {
-        println!("To repeat a cell: make test-memory COMMANDS='NAME' WAYS=way CORES=n SEED={}", options.seed);
+        println!(
+            "To repeat a cell: make test-memory COMMANDS='NAME' WAYS=way CORES=n SEED={}, or HABITS=habit",
+            options.seed
+        );
     }
     code
 }
@@ -42,7 +46,13 @@ fn parse(mut args: impl Iterator<Item = String>) -> Result<(Vec<usize>, Options)
         match arg.as_str() {
             "--cores" => cores = names().map(number).collect::<Result<_, _>>()?,
             "--commands" => options.commands = names().map(String::from).collect(),
-            "--ways" => options.ways = names().map(way).collect::<Result<_, _>>()?,
+            "--ways" => {
+                options.ways = names().map(|name| one_of(&Way::ALL, name)).collect::<Result<_, _>>()?
+            }
+            "--habits" if value == "all" => options.habits = Habit::ALL.to_vec(),
+            "--habits" => {
+                options.habits = names().map(|name| one_of(&Habit::ALL, name)).collect::<Result<_, _>>()?
+            }
             "--seed" => options.seed = number(&value)? as u64,
             "--part" => options.part = Some(number(&value)?),
             "--jobs" => options.jobs = number(&value)?,
@@ -53,8 +63,8 @@ fn parse(mut args: impl Iterator<Item = String>) -> Result<(Vec<usize>, Options)
     Ok((cores, options))
 }
 
-fn way(name: &str) -> Result<Way, String> {
-    let names = Way::ALL.map(|way| way.to_string());
-    let found = Way::ALL.into_iter().find(|way| way.to_string() == name);
-    found.ok_or(format!("no way {name}; there are {}", names.join(", ")))
+fn one_of<T: Copy + ToString>(all: &[T], name: &str) -> Result<T, String> {
+    let names: Vec<String> = all.iter().map(T::to_string).collect();
+    let found = names.iter().position(|it| it == name).map(|at| all[at]);
+    found.ok_or(format!("{name} is none of {}", names.join(", ")))
 }

@@ -89,3 +89,28 @@ fn a_node_that_refuses_or_is_frozen_has_an_unknown_state() {
     process::thaw(server.pid());
     assert!(code == 3 && text.contains("has not answered"), "{text}");
 }
+
+#[test]
+fn the_time_of_a_wait_is_shown_under_its_reason() {
+    let server = Setup::subject(2).start();
+    let (mut operator, mut writer) = (server.client(), server.client());
+    operator.call(&["CLIENT", "PAUSE", "600000", "WRITE"]).ok();
+    writer.send(&["SET", "key", "value"]).expect("the command is sent");
+    // A wait counts while it lasts.
+    wait::until_ok("the wait is shown", AGREE, || {
+        let Answer { text, .. } = status(&[server.port()], &["--no-wait"]);
+        text.contains(&format!("  - 127.0.0.1:{}: client_pause ", server.port())).then_some(()).ok_or(text)
+    });
+    operator.call(&["CLIENT", "UNPAUSE"]).ok();
+    writer.try_read().expect("a reply").ok();
+    let found = await_status(&[server.port()], 0, "client_pause");
+    assert_eq!(found["nodes"][0]["waits"][0]["reason"], "client_pause");
+
+    let (page, info) =
+        (include_str!("../../../docs/manual/monitoring.md"), operator.call(&["INFO", "waits"]).text());
+    let reasons: Vec<&str> =
+        info.lines().filter_map(|line| line.strip_prefix("wait_")?.split(':').next()).collect();
+    assert!(!reasons.is_empty() && reasons.iter().all(|it| page.contains(&format!("| `{it}` |"))), "{info}");
+    operator.call(&["CONFIG", "RESETSTAT"]).ok();
+    assert!(operator.call(&["INFO", "waits"]).text().contains("wait_client_pause:usec=0\r\n"));
+}

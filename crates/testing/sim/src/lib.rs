@@ -25,7 +25,7 @@ mod queues;
 mod shipping;
 pub mod world;
 
-pub use world::{run, run_with_long_hold, run_with_tight_budget, Failure};
+pub use world::{run, run_crossing, run_with_long_hold, run_with_tight_budget, Failure};
 
 /// Runs the workloads of one node for a seed, on cores that park and wake all the time.
 pub fn run_with_parking(seed: u64) -> Result<(), Failure> {
@@ -35,7 +35,7 @@ pub fn run_with_parking(seed: u64) -> Result<(), Failure> {
         1 | 4 => listeners::run(parking),
         2 => run_with_long_hold(parking),
         3 => run_with_tight_budget(parking),
-        _ => Ok(()),
+        _ => run_crossing((seed / 10 * 5 + seed % 10 - 5) | world::PARKING).map(drop),
     });
     result.map_err(|failure| Failure { seed, ..failure })
 }

@@ -158,7 +158,7 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         |part| vec![part],
     );
     parts.into_iter().try_for_each(|part| match part {
-        Part::Cores => sim::run(seed).and_then(|()| match seed % 100 {
+        Part::Cores => sim::run(seed).and_then(|()| sim::run_crossing(seed)).and_then(|_| match seed % 100 {
             0 => sim::busy::run(seed),
             1..=20 => sim::crowd::run(seed),
             21..=30 => sim::listeners::run(seed),

@@ -7,6 +7,7 @@
 //! `workload` makes the commands of the clients. `hold` holds their writes for a while. `replay` compares the log with
 //! the keys in the end.
 
+mod crossing;
 mod hold;
 mod inquiries;
 mod long_hold;
@@ -32,6 +33,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
+pub use crossing::{run_crossing, Crossing, Way, CROSSINGS};
 pub use long_hold::run_with_long_hold;
 pub use parking::PARKING;
 pub use tight_budget::run_with_tight_budget;
@@ -261,6 +263,16 @@ impl World {
         });
     }
 
+    /// Changes directives on all cores.
+    fn configure(&mut self, directives: &[(&str, &str)]) {
+        let mut config = config::Config::clone(self.cores[0].config());
+        config.set(directives, config::SetContext::default()).expect("valid directives");
+        let config = Arc::new(config);
+        for core in 0..self.cores.len() {
+            self.turn(core, |core| core.handle_control(FromControl::Config(0, Arc::clone(&config))));
+        }
+    }
+
     /// Plans a cut and a hold for a long run, and lets turns take everything that has come.
     pub(crate) fn disturb_under_load(&mut self) {
         self.cut_at = Some(1 + self.random.below(1_000));
@@ -284,6 +296,19 @@ impl World {
         match left.iter().all(Vec::is_empty) {
             true => Ok(()),
             false => Err(format!("the cores are left with {left:?}")),
+        }
+    }
+
+    /// Does the same, and goes on while a core asks for a turn. Behind commands that were deferred, a client that is gone may have
+    /// more, which no answer shows.
+    fn run_until_no_turn_is_due(&mut self) -> Result<(), String> {
+        loop {
+            self.run_all_cores();
+            self.run_to_rest()?;
+            if self.cores.iter().all(|core| core.next_wait_ms().is_none_or(|at| at > core.now().unix_ms())) {
+                return Ok(());
+            }
+            self.count_step()?;
         }
     }
 
@@ -625,8 +650,11 @@ impl World {
                     ToReplication::CutTaken(_)
                     | ToReplication::EndWait { .. }
                     | ToReplication::Flushed { .. }
+                    | ToReplication::RoleApplied { .. }
+                    | ToReplication::SlotsHeld(_)
                     | ToReplication::SnapshotBegins { .. },
-                ) => {}
+                )
+                | ToControl::Cluster(node::ToCluster::RoutingApplied(_)) => {}
                 ToControl::Replication(ToReplication::Snapshot(part)) => self.snapshot.push(part),
                 ToControl::Replication(ToReplication::WritesHeld(held)) => self.writes_are_held(held),
                 ToControl::Replication(ToReplication::Request(request)) => {

@@ -1,6 +1,8 @@
 //! Runs a small fixed set of seeds in every test run, in chunks that run side by side. `make sim` runs more seeds.
 
+use commands::statistics::WaitReason;
 use sim::fleet::{self, Pairs, Plot, Summary, SyncRun, SYNC_CANARIES};
+use sim::world::{Way, CROSSINGS};
 use sim::Failure;
 
 /// How long a cluster runs here, and a node with a failing disk; seconds of simulated time.
@@ -51,6 +53,16 @@ in_chunks!(
 #[test]
 fn commands_that_wait_for_room_keep_their_order() {
     run_all(0..1000, sim::run_with_tight_budget);
+}
+
+#[test]
+fn each_reason_to_wait_meets_each_way_across_cores() {
+    let runs = run_all(0..40 * CROSSINGS, sim::run_crossing);
+    let pairs = runs.iter().take(CROSSINGS as usize).map(|run| (run.reason, run.way));
+    let has_met =
+        |pair: &(WaitReason, Way)| runs.iter().any(|run| run.has_met && (run.reason, run.way) == *pair);
+    let never_met: Vec<_> = pairs.filter(|pair| !has_met(pair)).collect();
+    assert_eq!(never_met, []);
 }
 
 #[test]

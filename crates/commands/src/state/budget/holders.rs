@@ -242,7 +242,7 @@ mod tests {
     #[test]
     fn the_largest_holders_go_but_not_a_lone_huge_request() {
         let upload = Buffers { input: 900 * MB, ..client(9) };
-        assert_eq!(victims(&[reader(1, 900), upload, reader(2, 100)]), []);
+        assert_eq!(victims(&[reader(1, 900), upload, reader(2, 100)]), [0_u64; 0]);
         assert_eq!(victims(&[reader(1, 900), reader(2, 40), reader(3, 70), reader(4, 60)]), [3]);
         assert_eq!(victims(&[Buffers { is_reply_backlog: true, ..reader(1, 900) }, reader(2, 1)]), [1]);
     }
@@ -258,9 +258,9 @@ mod tests {
     fn nobody_goes_who_holds_little_or_for_a_client_that_is_exempt() {
         let little: Vec<Buffers> =
             (0..3000).map(|conn| Buffers { replies: LITTLE, ..client(conn) }).collect();
-        assert_eq!(victims(&little), []);
+        assert_eq!(victims(&little), [0_u64; 0]);
         let exempt = Buffers { seat: None, ..reader(0, 200) };
-        assert_eq!(victims(&[exempt, exempt, reader(1, 5)]), []);
+        assert_eq!(victims(&[exempt, exempt, reader(1, 5)]), [0_u64; 0]);
     }
 
     #[test]

@@ -15,6 +15,8 @@ pub(super) struct Inquiries {
     pub open: BTreeSet<u64>,
     /// The inquiries that wait for the hub, with their cores.
     pub at_hub: VecDeque<(usize, ConnId)>,
+    /// The text of the last answer.
+    last: String,
 }
 
 impl World {
@@ -31,7 +33,10 @@ impl World {
         let (ticket, core) = (self.inquiries.planned, self.random.below(self.cores.len() as u64) as usize);
         let inquiry = match ticket % 2 {
             0 => Inquiry::Report,
-            _ => Inquiry::Commands(Box::new(Session::nobody()), OwnedBatch::of(&["INFO", "cores", "stats"])),
+            _ => Inquiry::Commands(
+                Box::new(Session::nobody()),
+                OwnedBatch::of(&["INFO", "cores", "stats", "waits"]),
+            ),
         };
         self.inquiries.planned -= 1;
         self.inquiries.open.insert(ticket);
@@ -47,5 +52,16 @@ impl World {
             Answer::Replies(replies) => String::from_utf8_lossy(&replies.to_vec()).into_owned(),
         };
         assert_eq!(text.matches(":clients=").count(), self.cores.len(), "a row for each core: {text}");
+        self.inquiries.last = text;
+    }
+
+    /// Runs until one more inquiry is answered, and returns its text.
+    pub(super) fn inquire(&mut self) -> Result<String, String> {
+        self.inquiries.planned = 1;
+        while self.inquiries.planned > 0 || !self.inquiries.open.is_empty() {
+            self.count_step()?;
+            self.one_step();
+        }
+        Ok(std::mem::take(&mut self.inquiries.last))
     }
 }

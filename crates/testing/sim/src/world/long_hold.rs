@@ -4,8 +4,7 @@
 
 use super::hold::Hold;
 use super::{catch_panic, check_history, Failure, World, TICKS};
-use node::{Core, FromControl};
-use std::sync::Arc;
+use node::Core;
 
 /// For how many steps the clients go on after the hold is in force.
 const PATIENCE_STEPS: u64 = 100;
@@ -28,12 +27,7 @@ pub fn run_with_long_hold(seed: u64) -> Result<(), Failure> {
 
 impl World {
     fn give_up_under_back_pressure(&mut self) -> Result<(), String> {
-        let mut config = config::Config::default();
-        config.set(&[("maxclients", "1")], config::SetContext::default()).expect("a directive");
-        let config = Arc::new(config);
-        for core in 0..self.cores.len() {
-            self.turn(core, |core| core.handle_control(FromControl::Config(0, Arc::clone(&config))));
-        }
+        self.configure(&[("maxclients", "1")]);
         self.hold = Hold::Over;
         self.cores.iter_mut().for_each(|core| core.set_log_behind(true));
         self.give_up()?;

@@ -6,11 +6,10 @@
 use super::{catch_panic, check_history, Failure, World};
 use commands::budget::{Budget, Buffers, Claim, Holding, Use};
 use commands::facts::{NodeFacts, Scale};
-use node::FromControl;
 use std::sync::Arc;
 
 /// With this, a reply is short up to 16 bytes.
-const HALVINGS: u8 = 11;
+pub(super) const HALVINGS: u8 = 11;
 /// For how many steps the free part of the budget changes at random. Afterwards only the first in line may go on.
 const CHANGING_STEPS: u64 = 300;
 /// What the slow readers leave to large replies, bytes. With these, nobody waits, reads do, pops do, or all long replies do.
@@ -20,7 +19,7 @@ const LARGE: usize = 8 << 20;
 
 /// The buffers of clients that never read.
 #[derive(Default)]
-struct SlowReaders {
+pub(super) struct SlowReaders {
     large: [Holding; 2],
     /// All that hold little.
     small: Claim,
@@ -28,7 +27,7 @@ struct SlowReaders {
 
 impl SlowReaders {
     /// Takes so much that large replies have this `room`.
-    fn leave(&mut self, budget: &Arc<Budget>, room: i64) {
+    pub fn leave(&mut self, budget: &Arc<Budget>, room: i64) {
         self.large
             .iter_mut()
             .for_each(|it| it.hold(budget, Buffers { replies: LARGE, ..Buffers::default() }));
@@ -59,12 +58,7 @@ pub fn run_with_tight_budget(seed: u64) -> Result<(), Failure> {
 
 impl World {
     fn run_beside_slow_readers(&mut self, budget: &Arc<Budget>) -> Result<(), String> {
-        let mut config = config::Config::default();
-        config.set(&[("maxmemory", "1gb")], config::SetContext::default()).expect("a directive");
-        let config = Arc::new(config);
-        for core in 0..self.cores.len() {
-            self.turn(core, |core| core.handle_control(FromControl::Config(0, Arc::clone(&config))));
-        }
+        self.configure(&[("maxmemory", "1gb")]);
         let mut readers = SlowReaders::default();
         for step in 0..CHANGING_STEPS {
             if step % 20 == 0 {
@@ -74,14 +68,7 @@ impl World {
             self.one_step();
         }
         readers.leave_to_first(budget);
-        self.run_all_cores();
-        self.run_to_rest()?;
-        // Behind commands that were deferred, a client that is gone may have more. No answer shows that, but its core asks for a turn.
-        while self.cores.iter().any(|core| core.next_wait_ms().is_some_and(|at| at <= core.now().unix_ms())) {
-            self.count_step()?;
-            self.run_all_cores();
-            self.run_to_rest()?;
-        }
+        self.run_until_no_turn_is_due()?;
         drop(readers);
         self.tick_all_cores();
         match (budget.total(), budget.line.first()) {

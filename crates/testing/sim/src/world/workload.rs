@@ -17,15 +17,15 @@ impl World {
             .collect()
     }
 
-    fn key(&mut self) -> Key {
+    pub(super) fn key(&mut self) -> Key {
         KEYS[self.random.below(KEYS.len() as u64) as usize]
     }
 
-    fn keys(&mut self) -> Vec<Key> {
+    pub(super) fn keys(&mut self) -> Vec<Key> {
         (0..2 + self.random.below(3)).map(|_| self.key()).collect()
     }
 
-    fn value(&mut self) -> String {
+    pub(super) fn value(&mut self) -> String {
         self.random.below(1000).to_string()
     }
 
@@ -159,7 +159,7 @@ impl World {
         confined.extend((style == Style::Confined).then(|| op.arguments().swap_remove(1)));
     }
 
-    fn pairs(&mut self) -> Vec<(Key, String)> {
+    pub(super) fn pairs(&mut self) -> Vec<(Key, String)> {
         self.keys().into_iter().map(|key| (key, self.value())).collect()
     }
 }
