@@ -8,7 +8,7 @@
 //!
 //! 1. Buffers use the memory that the keys leave free, and an *overdraft* on top of `maxmemory`.
 //! 2. Beyond half of the overdraft, a cache evicts keys for them: for replies up to its *share*, and with input up to a quarter of
-//!    `maxmemory`. Without eviction, input and popped data count for `maxmemory` like keys.
+//!    `maxmemory`, or until the hard limit is half of it. Without eviction, input and popped data count for `maxmemory` like keys.
 //! 3. Input never waits. Replies wait only for memory that other replies give back, so that each wait can end.
 //! 4. The largest command and the largest reply do not count for any limit, so a value of any size gets through.
 
@@ -183,7 +183,8 @@ impl Balance {
     #[inline]
     fn wanted_of_keys(&self) -> i64 {
         let buffers = self.input + self.replies.min(self.share() + self.half());
-        (buffers - self.half()).clamp(0, self.limits.maxmemory / 4)
+        let Limits { maxmemory, overdraft, .. } = self.limits;
+        (buffers - self.half()).clamp(0, (maxmemory / 4).max(maxmemory / 2 - overdraft))
     }
 
     #[inline]
@@ -222,9 +223,9 @@ mod tests {
     }
 
     #[test]
-    fn a_cache_evicts_a_quarter_for_input_and_its_share_for_replies() {
+    fn a_cache_evicts_less_than_half_for_input_and_its_share_for_replies() {
         let for_input = |mb| Balance { input: mb * MB, ..full(WhenFull::Evicts) }.counted() / MB;
-        assert_eq!([64, 100, 320, 900].map(for_input), [0, 36, 256, 256]);
+        assert_eq!([64, 100, 320, 900].map(for_input), [0, 36, 256, 384]);
         assert_eq!([64, 100, 900].map(|mb| with_replies(mb, 5).counted() / MB), [0, 36, 64]);
     }
 
@@ -240,7 +241,7 @@ mod tests {
             let (free, input) = (free_mb * MB, input_mb * MB);
             Balance { free, input, largest_command: 500 * MB, ..full(when_full) }.excess() / MB
         };
-        assert_eq!([excess(WhenFull::Evicts, 0, 884), excess(WhenFull::Evicts, 600, 1228)], [0, 0]);
+        assert_eq!([excess(WhenFull::Evicts, 0, 1012), excess(WhenFull::Evicts, 600, 1228)], [0, 0]);
         assert_eq!([WhenFull::Refuses, WhenFull::HasNoVictims].map(|it| excess(it, 0, 629)), [1, 1]);
         assert!(with_replies(900, 800).excess() < 0 && with_replies(900, 800).is_exceeded());
     }
