@@ -217,6 +217,7 @@ impl World {
             world.agree(&all)
                 && world.all_ok(&all)
                 && all.iter().all(|&index| world.members[index].data.offset() > 0)
+                && all.iter().all(|&index| !world.node(index).routing_map().holds_writes)
         });
         world
     }

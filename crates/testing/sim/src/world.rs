@@ -207,6 +207,7 @@ impl World {
                 memory: memory.clone(),
                 client_cores: Arc::clone(&client_cores),
                 budget: Arc::clone(&model.budget),
+                applied: Arc::clone(&model.applied),
                 scale: model.scale,
                 ..NodeFacts::default()
             })
