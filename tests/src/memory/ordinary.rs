@@ -113,7 +113,8 @@ impl Cell {
         match () {
             // The largest command or reply comes on top of the formula.
             () if own.peak > promised + self.bytes as u64 => Err(format!("PEAK: {figures}")),
-            () if own.kept < (valkey.kept - 0.1).min(0.5) => Err(format!("EVICTED: {figures}")),
+            // The manual allows a cache to evict a quarter for buffers.
+            () if own.kept < valkey.kept - 0.25 => Err(format!("EVICTED: {figures}")),
             () => Ok(figures),
         }
     }
