@@ -779,7 +779,7 @@ impl Core {
             let before = self.engine.facts().routing.clone();
             let changes_gates = was_replica != map.is_replica
                 || self.engine.facts().is_bus_stalled()
-                || before.as_ref().is_some_and(|old| old.holds_writes != map.holds_writes);
+                || before.as_ref().is_some_and(|old| old.holds_writes) != map.holds_writes;
             self.engine.set_routing(map);
             self.reports.note_applied(self.engine.facts(), None);
             self.follow_plain_route(before.as_ref().and_then(|old| old.plain.as_ref()));
