@@ -110,12 +110,14 @@ fn same(op: &Op, seen: &Answer, expected: &Answer) -> bool {
             items.sort_by_key(|item| format!("{item:?}"));
             &Answer::Array(items) == expected
         }
-        (Op::Transaction(ops) | Op::Script(ops), Answer::Array(items)) => match expected {
-            Answer::Array(expected) if expected.len() == items.len() => {
-                ops.iter().zip(items).zip(expected).all(|((op, seen), expected)| same(op, seen, expected))
+        (Op::Transaction(ops) | Op::Script(ops) | Op::Named(_, ops), Answer::Array(items)) => {
+            match expected {
+                Answer::Array(expected) if expected.len() == items.len() => {
+                    ops.iter().zip(items).zip(expected).all(|((op, seen), expected)| same(op, seen, expected))
+                }
+                _ => false,
             }
-            _ => false,
-        },
+        }
         _ => seen == expected,
     }
 }

@@ -169,7 +169,9 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             80..=99 => sim::run_with_tight_budget(seed),
             _ => Ok(()),
         }),
-        Part::Parking => sim::run_with_parking(seed),
+        Part::Parking => {
+            sim::run_with_parking(seed).and_then(|()| sim::run_crossing(seed | sim::world::PARKING).map(drop))
+        }
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),
         Part::Growing => fleet::run_growing(seed).map(print),

@@ -571,6 +571,7 @@ impl World {
 
     fn begin_turn(&mut self, number: usize) {
         let now = self.now();
+        self.cores[number].count_held_replies(now, 0, 0);
         self.cores[number].begin_turn(now);
         let is_full =
             |(to, ring): (usize, &VecDeque<Share>)| (ring.len() >= self.shares_room).then_some(1 << to);

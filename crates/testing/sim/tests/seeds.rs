@@ -61,7 +61,18 @@ fn each_reason_to_wait_meets_each_way_across_cores() {
     let pairs = runs.iter().take(CROSSINGS as usize).map(|run| (run.reason, run.way));
     let has_met =
         |pair: &(WaitReason, Way)| runs.iter().any(|run| run.has_met && (run.reason, run.way) == *pair);
-    let never_met: Vec<_> = pairs.filter(|pair| !has_met(pair)).collect();
+    let cannot_meet = [
+        // These tours only flush or list keys. They neither publish, nor count for a turn's changes, nor wait for a key or for memory.
+        (WaitReason::FullTurn, Way::Tour),
+        (WaitReason::ClusterBus, Way::Tour),
+        (WaitReason::Buffers, Way::Tour),
+        (WaitReason::BusyKey, Way::Tour),
+        // Here only scripts wait for the bus, and these are not divided.
+        (WaitReason::ClusterBus, Way::Order),
+        // A batch that travels needs nothing from a third core.
+        (WaitReason::OtherCores, Way::Travel),
+    ];
+    let never_met: Vec<_> = pairs.filter(|pair| !has_met(pair) && !cannot_meet.contains(pair)).collect();
     assert_eq!(never_met, []);
 }
 

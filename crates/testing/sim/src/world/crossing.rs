@@ -54,6 +54,8 @@ const REASONS: [WaitReason; 14] = [
 
 /// How many seeds it takes to cross each way with each reason once.
 pub const CROSSINGS: u64 = (WAYS.len() * REASONS.len()) as u64;
+/// How many clients a run has, if its reasons do not need more.
+const CLIENTS: usize = 3;
 /// How long CLIENT PAUSE lasts, unless time is skipped.
 const PAUSE_MS: u64 = 2;
 
@@ -82,12 +84,16 @@ pub fn run_crossing(seed: u64) -> Result<Crossing, Failure> {
         let mut world = World::of_model(&causes.node, 2 + random.below(3) as usize, random);
         world.park_by(seed);
         world.has_full_turns = world.random.below(2) == 0;
-        world.cut_at = (world.random.below(2) == 0).then(|| 1 + world.random.below(100));
+        // With the limits that make every turn full, a snapshot would take too many steps.
+        let may_cut = !causes.reasons.contains(&WaitReason::FullTurn);
+        world.cut_at = (may_cut && world.random.below(2) == 0).then(|| 1 + world.random.below(100));
         causes.set_up(&mut world);
-        (0..2 + usize::from(!is_mixed)).for_each(|_| world.connect_for(way));
         if is_mixed {
             world.connect_anywhere(World::op_of_any_way);
         }
+        // In a long wait all commands overlap, so the check of the history can take only few.
+        (0..CLIENTS.saturating_sub(world.clients.len()).max(1)).for_each(|_| world.connect_for(way));
+        world.clients.iter_mut().for_each(|client| client.plan.truncate(2));
         let checked = causes.come_and_go(&mut world).and_then(|()| world.run_until_no_turn_is_due());
         let checked = checked.and_then(|()| check_history(&world)).and_then(|()| world.check_log());
         let waited_us = checked.and_then(|()| world.waited_us(reason));
@@ -282,7 +288,7 @@ impl World {
     fn op_with_all_keys(&mut self) -> Op {
         let ops = vec![Op::MSet(self.pairs()), Op::Keys];
         match self.random.below(2) {
-            0 => Op::Script(ops),
+            0 => Op::Named(Style::Short, ops),
             _ => Op::Transaction(ops),
         }
     }
