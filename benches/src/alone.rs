@@ -115,8 +115,8 @@ impl Alone {
     fn turn(&mut self) -> bool {
         let ready = if self.paused { 0 } else { self.sent.len().min(READY * RECEIVED) };
         let received: Vec<u8> = self.sent.drain(..ready).collect();
-        let ticks = self.since_tick >= Duration::from_millis(node::core::TICK_MS);
-        self.unix_us += if ticks { node::core::TICK_MS * 1000 } else { 1 };
+        let ticks = self.since_tick >= Duration::from_millis(node::TICK_MS);
+        self.unix_us += if ticks { node::TICK_MS * 1000 } else { 1 };
 
         let start = processor_time();
         self.core.begin_turn(Now { unix_us: self.unix_us });

@@ -7,9 +7,11 @@
 //!          --ToReplication--> links to replicas and to a primary /
 //! ```
 
-use crate::core::{Errand, LoadPart, Loaded, Ran};
+use crate::ids::ConnId;
 use crate::large_values::migrate::{Shipment, Shipped};
-use crate::message::{ConnId, Cut};
+use crate::message::Cut;
+use crate::replication::errand::{Errand, Ran};
+use crate::replication::loading::{LoadPart, Loaded};
 use commands::facts::{ProcessFacts, ReplicationFacts};
 use commands::subscribers::Push;
 use commands::{CommandError, Published, Run, Session, Table};

@@ -1,17 +1,19 @@
 //! One node put together, without a socket: cores, their locks and messages, and the control state.
 //!
-//!     bytes -> clients::input -> plan, with admission -> core::step -> engine -> seal -> bytes
+//!     bytes ----> core::input -> plan, with admission -> core::step -> engine -> seal -> bytes
 //!                                                       |-- another core: travel (R8)
 //!                                                       |-- several cores: a loan (R5)
 //!                                                       |-- every core: a tour (R4)
 //!                                                       '-- not now: the batch is parked (`waits`)
 //!
-//! Each subject has one folder. `message.rs`, `control.rs` and `output.rs` lie below them, and `core` above.
+//! Each subject has one folder. Ids, messages and the outbox lie below them. `core` lies above: it gives each subject the parts of
+//! the core that this needs, and runs the commands that it lets go on. Only `order`, `loans` and `tours` take the whole `Core`, because
+//! they run commands in the middle of their own steps, and a command may begin any of the three.
 //!
 //! | folder | subject |
 //! |---|---|
-//! | `core` | the turn, one command from its plan to the engine, batches that travel (R8), and what dispatches to the subjects |
-//! | `clients`, `flow` | connections, from bytes to commands; back-pressure and the buffer budget |
+//! | `core` | the turn, a command from its bytes to the engine, batches that travel (R8), and what dispatches to the subjects |
+//! | `clients`, `flow` | connections, their users and their end; back-pressure and the buffer budget |
 //! | `waits` | why a batch waits, and the locks of slots |
 //! | `order`, `loans`, `tours` | the ways across cores: divided pipelines; lent slots (R5); every core, or all keys (R4) |
 //! | `blocking`, `pushes` | clients that wait for keys (R7); Pub/Sub and tracking (R14) |
@@ -25,13 +27,15 @@
 pub mod blocking;
 pub mod clients;
 pub mod control;
-pub mod core;
+mod core;
 mod flow;
+mod ids;
 mod large_values;
 mod loans;
 mod memory;
 pub mod message;
 pub mod order;
+mod outbox;
 mod output;
 mod parking;
 pub mod plain;
@@ -42,19 +46,35 @@ mod searches;
 mod tours;
 pub mod waits;
 
+pub use crate::clients::inquiry::{Answer, Inquiry};
 pub use crate::control::{
     ControlRequest, FromControl, HeldBy, PartReply, PartRequest, ToAdmin, ToCluster, ToControl,
     ToReplication, WritesHeld,
 };
-pub use crate::core::{
-    Answer, ClientMemory, Core, Elsewhere, Errand, Inquiry, KeysHere, LoadError, LoadFormat, LoadPart,
-    LoadState, Loaded, Ran, Setup, MAX_STRING,
-};
+pub use crate::core::{Core, Setup};
+pub use crate::flow::limit::ClientMemory;
 pub use crate::large_values::migrate::{Shipment, Shipped};
+pub use crate::memory::evict::Elsewhere;
 pub use crate::output::{Output, Replies};
+pub use crate::pushes::Post;
 pub use crate::relocation::{Newcomer, Relocation};
+pub use crate::replication::errand::{Errand, Ran};
+pub use crate::replication::loading::{
+    KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING,
+};
 pub use ::replication::log::Sealed;
 pub use commands::Now;
-pub use engine::{BusLoad, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally};
-pub use message::{ConnId, Cut, Message};
+pub use engine::{
+    BusLoad, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SNAPSHOT_AHEAD,
+};
+pub use ids::ConnId;
+pub use message::{Cut, Message};
 pub use order::share::Share;
+
+/// Milliseconds between two calls of [`Core::handle_timer`].
+pub const TICK_MS: u64 = 100;
+
+/// Returns the table of commands.
+fn table() -> &'static commands::Table {
+    commands::Table::standard()
+}

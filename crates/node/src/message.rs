@@ -8,6 +8,7 @@ use crate::blocking::waiters::{Ticket, WaitId, WaitedKey};
 use crate::clients::presence::{Delay, Presence};
 use crate::control::HeldBy;
 use crate::flow::BatchFlow;
+use crate::ids::ConnId;
 use crate::large_values::migrate::Moving;
 use crate::loans::mixed::Mixed;
 use crate::order::share::Commands;
@@ -24,10 +25,6 @@ use keyspace::{FreeChain, LentSlot};
 use resp::{OwnedBatch, Reply};
 use slot::{Slot, SlotSet};
 use std::sync::Arc;
-
-/// A connection's name in the node: unique while the process runs. The low half is the shell's.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Debug)]
-pub struct ConnId(pub u64);
 
 /// From one core to another.
 pub enum Message {

@@ -1,7 +1,7 @@
 //! What a core asks of its shell, beside sending replies and messages.
 
-use crate::core::Answer;
-use crate::message::ConnId;
+use crate::clients::inquiry::Answer;
+use crate::ids::ConnId;
 use crate::relocation::Newcomer;
 use cluster::LogLevel;
 use replication::sync::Shown;

@@ -15,6 +15,7 @@ mod field_expiries;
 mod held;
 mod hold;
 mod indexes;
+mod layout;
 mod listeners;
 mod loading;
 mod moves;

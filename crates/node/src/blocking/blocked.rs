@@ -6,10 +6,11 @@
 //!            --its command needs other cores--> trial: the tickets behind it wait until it has been tried
 //! ```
 //!
-//! Not here: the queues of tickets (`waiters.rs`); running the commands (`blocking/serve.rs`). Pure: no messages.
+//! Not here: the queues of tickets (`waiters.rs`); running the commands (`core/blocking.rs`). Pure: no messages.
 
 use crate::blocking::waiters::{WaitId, WaitedKey};
-use crate::message::{ConnId, KeyWait};
+use crate::ids::ConnId;
+use crate::message::KeyWait;
 use slot::Slot;
 use std::collections::{BTreeSet, HashMap};
 

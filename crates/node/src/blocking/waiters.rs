@@ -11,11 +11,11 @@
 //!    a core that claims it learns so at the client's own core.
 //! 3. Tickets of a client are found by its connection and the number of its wait, never by place.
 //!
-//! Not here: claiming and serving (`blocking/serve.rs`). Pure: no time, no messages.
+//! Not here: claims (`tickets.rs`), and serving (`core/blocking.rs`). Pure: no time, no messages.
 
 mod queue;
 
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use keyspace::ValueType;
 use queue::Queue;
 use slot::Slot;

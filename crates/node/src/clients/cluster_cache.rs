@@ -9,7 +9,7 @@
 //! 2. So the bus makes a reply at most once for each core and generation, however many clients ask.
 //! 3. There is one entry for each command and kind of client. Outdated entries are dropped at the next request.
 
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use cluster::{ClientKind, Lines};
 use commands::facts::BusFacts;
 use commands::table::Trait;

@@ -17,7 +17,8 @@ use crate::blocking::waiters::WaitedKey;
 use crate::clients::presence::{Delay, Presence};
 use crate::clients::stage::Stage;
 use crate::flow::{Deferred, Flow, ReplyMemory};
-use crate::message::{Batch, ConnId};
+use crate::ids::ConnId;
+use crate::message::Batch;
 use crate::pushes::Unsent;
 use crate::relocation::Placement;
 use commands::budget::Buffers;
@@ -155,6 +156,11 @@ impl Input {
 
 /// The connections of a core.
 pub(crate) type Connections = std::collections::HashMap<ConnId, Box<Connection>, relay::BuildIdHasher>;
+
+/// Returns the names of the connections that are chosen.
+pub(crate) fn select(connections: &Connections, is_chosen: impl Fn(&Connection) -> bool) -> Vec<ConnId> {
+    connections.values().filter(|it| is_chosen(it)).map(|it| it.id).collect()
+}
 
 /// One connection.
 #[derive(Debug)]

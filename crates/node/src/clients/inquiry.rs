@@ -7,12 +7,13 @@
 //! 1. The commands of an inquiry only read, and wait for no key. The admin port sees to that.
 //! 2. A report is the tour of `INFO everything` without its last step. It passes every gate, and counts as no command.
 
-use crate::core::Core;
-use crate::message::{Batch, ConnId};
+use crate::ids::ConnId;
+use crate::message::Batch;
+use crate::outbox::Outbox;
 use crate::{Errand, Output};
 use commands::report::Report;
 use commands::{Gathered, Session};
-use engine::How;
+use engine::{Engine, How};
 use relay::BuildIdHasher;
 use resp::{OwnedBatch, Reply};
 use std::collections::HashMap;
@@ -38,16 +39,6 @@ pub enum Answer {
 /// The inquiries that wait for the control plane.
 pub(crate) type Inquiries = HashMap<ConnId, Box<Batch>, BuildIdHasher>;
 
-impl ConnId {
-    /// Connections of clients leave this bit alone, as they do that of errands above it.
-    const INQUIRY: u64 = 1 << 62;
-
-    /// The ticket of the inquiry with this name, if it is one.
-    pub(crate) fn inquiry(self) -> Option<u64> {
-        (self.0 >> ConnId::INQUIRY.ilog2() == 1).then_some(self.0 & !ConnId::INQUIRY)
-    }
-}
-
 impl Batch {
     /// Whether this is the batch of [`Inquiry::Report`].
     pub(crate) fn wants_report(&self) -> bool {
@@ -55,33 +46,31 @@ impl Batch {
     }
 }
 
-impl Core {
-    /// Starts an inquiry. Its ticket comes back with the answer, and is unique among those that are out, and below 2^62.
-    pub fn handle_inquiry(&mut self, ticket: u64, inquiry: Inquiry) {
-        let mut batch = self.errand_batch(Errand::default());
-        batch.conn = ConnId(ticket | ConnId::INQUIRY);
-        match inquiry {
+impl Inquiry {
+    /// Returns the batch that runs it for a core.
+    pub(crate) fn into_batch(self, core: u8, ticket: u64) -> Box<Batch> {
+        let mut batch = Errand::default().into_batch(core);
+        batch.conn = ConnId::of_inquiry(ticket);
+        match self {
             Inquiry::Commands(session, commands) => {
                 (batch.session, batch.commands) = (Session { is_inquiry: true, ..*session }, commands)
             }
             Inquiry::Report => batch.commands = OwnedBatch::of(&["INFO", "everything"]),
         }
-        self.departures.push_back(batch);
-        self.run_ready();
+        batch
     }
+}
 
-    /// Ends the tour of a report.
-    pub(crate) fn finish_report(&mut self, mut batch: Box<Batch>, gathered: Gathered) {
-        let ticket = batch.conn.inquiry().expect("it wants a report");
-        let found = self.engine.find(batch.commands.args(0));
-        let report = self
-            .engine
-            .with_exec(&mut batch.session, &found, How::default(), |cx| commands::whole_report(cx, gathered));
-        self.answer_inquiry(ticket, Answer::Report(report));
-    }
-
-    /// Gives the shell the answer to an inquiry.
-    pub(crate) fn answer_inquiry(&mut self, ticket: u64, answer: Answer) {
-        self.outputs.push_back(Output::Answer(ticket, Box::new(answer)));
-    }
+/// Makes the report from what its tour has gathered, and gives it to the shell.
+pub(crate) fn finish_report(
+    mut batch: Box<Batch>,
+    gathered: Gathered,
+    engine: &mut Engine,
+    outbox: &mut Outbox,
+) {
+    let ticket = batch.conn.inquiry().expect("it wants a report");
+    let found = engine.find(batch.commands.args(0));
+    let report = engine
+        .with_exec(&mut batch.session, &found, How::default(), |cx| commands::whole_report(cx, gathered));
+    outbox.ask(Output::Answer(ticket, Box::new(Answer::Report(report))));
 }

@@ -1,8 +1,7 @@
 //! The clients of one core, as CLIENT LIST, KILL, PAUSE see them.
 
 use crate::clients::connection::{Connection, Connections, Whereabouts};
-use crate::core::Core;
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use commands::exec::{ClientRow, Clients};
 use commands::subscribers::Seat;
 use commands::Now;
@@ -127,29 +126,5 @@ impl Clients for ClientsHere<'_> {
         let found = blocked.map(|connection| connection.id);
         self.unblocked.extend(found.map(|conn| (conn, with_error)));
         found.is_some()
-    }
-}
-
-impl Core {
-    /// Returns the configuration in force on this core.
-    pub fn config(&self) -> &config::Config {
-        self.engine.config()
-    }
-
-    /// The client that has just been accepted has come by TLS.
-    pub fn handle_encrypted(&mut self, conn: ConnId) {
-        if let Some(connection) = self.connections.get_mut(&conn) {
-            connection.session.is_tls = true;
-        }
-    }
-
-    /// Closes the connections that a visit ended.
-    pub(crate) fn end_clients(&mut self, ended: Vec<ConnId>) {
-        for conn in ended {
-            if let Some(mut connection) = self.connections.remove(&conn) {
-                self.end_connection(&mut connection);
-                self.put_back(connection);
-            }
-        }
     }
 }

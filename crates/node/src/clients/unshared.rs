@@ -1,7 +1,7 @@
 //! The connections whose replies wait until a ledger has their changes: of libraries with `config-cluster`, and of indexes.
 
 use crate::clients::connection::Connection;
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use std::collections::HashSet;
 
 #[derive(Debug, Default)]

@@ -6,21 +6,17 @@
 //!
 //! Nothing here touches a slot that is locked or lent (rule R11).
 
-use crate::clients::connection::Connection;
+use super::Core;
 use crate::core::missed::Missed;
-use crate::core::Core;
+use crate::memory::defragment;
 use crate::memory::evict::startup_memory;
-use crate::message::ConnId;
-use crate::output::Output;
 use crate::replication::hand_over::is_shown_blocked;
+use crate::replication::lost_slots;
 use crate::waits::{Event, Queue};
-use cluster::LogLevel;
 use commands::statistics::WaitReason;
 use commands::LatencyEvent;
 use keyspace::ExpiryPlace;
 
-/// Milliseconds between two calls of [`Core::handle_timer`].
-pub const TICK_MS: u64 = 100;
 /// Entries that one tick of the expiry cycle looks at, at most: about two milliseconds.
 const EXPIRE_STEPS: usize = 50_000;
 /// Entries looked at between two looks at how many of them had expired.
@@ -31,9 +27,6 @@ const DEFRAGMENT_STEPS: usize = 40_000;
 const FREE_STEPS: usize = 1_000;
 /// Idle connections looked at a second: all of ten thousand, within a millisecond.
 const TIMEOUT_EVERY_MS: u64 = 1_000;
-
-/// Bytes that the system must have left for commands that need memory: more than a core uses from tick to tick.
-const SYSTEM_RESERVE: usize = 64 << 20;
 
 /// When what was done last.
 #[derive(Debug, Default)]
@@ -67,12 +60,12 @@ impl Core {
             // Where there are several cores, the turn that opens one does this.
             self.look_at_memory();
         }
-        self.pay_for_waste();
+        self.memory.pay_for_waste(&mut self.engine, &self.locks);
         if self.has_indexing() {
             self.step_in_indexes();
         }
         if self.engine.keyspace.has_unnamed() {
-            self.log_some_drops();
+            lost_slots::log_some(&self.locks, &mut self.engine);
         }
         (0..snapshot_steps).take_while(|_| self.write_snapshot()).for_each(drop);
     }
@@ -94,7 +87,8 @@ impl Core {
     /// A tick.
     pub fn handle_timer(&mut self) {
         self.upkeep.was_idle = false;
-        self.end_long_rounds();
+        let impatient = self.hearing.poll_impatient(self.engine.now().unix_ms());
+        self.let_publish(impatient);
         for cut in self.tours.take_cuts() {
             self.start_cut(cut);
         }
@@ -107,7 +101,12 @@ impl Core {
             self.flow.exchange_largest_value(&self.engine);
         }
         let waits_at_gate = self.flow.is_tight() && self.parked.waits_for(WaitReason::Buffers);
-        self.flow.handle_tick(&mut self.connections, &mut self.engine, waits_at_gate, &mut self.outputs);
+        self.flow.handle_tick(
+            &mut self.connections,
+            &mut self.engine,
+            waits_at_gate,
+            &mut self.outbox.outputs,
+        );
         // Core 0 never parks, and will need its buffers again.
         if self.id != 0 {
             self.spare.handle_tick();
@@ -127,17 +126,15 @@ impl Core {
             node.cursors.end_idle(&node.definitions, now_ms);
             node.cursors.make_room_for_keys(&node.budget);
         }
-        self.eviction.handle_tick();
+        self.memory.eviction.handle_tick();
         self.count_operations(now_ms);
-        self.look_at_system();
+        self.memory.look_at_system(&mut self.outbox);
         if self.has_memory_limit() || self.has_client_limit() {
-            self.clients.measure(&mut self.connections);
+            self.memory.of_connections = self.client_limit.measure(&mut self.connections);
         }
         if now_ms.saturating_sub(self.upkeep.timeouts_ms) >= TIMEOUT_EVERY_MS {
             self.upkeep.timeouts_ms = now_ms;
-            self.end_idle_clients();
-            self.end_strangers();
-            self.end_slow_readers();
+            self.end_silent_clients();
         }
         if self.locks.exclusive() {
             self.upkeep.missed.note_tick();
@@ -174,7 +171,9 @@ impl Core {
         let mut is_stuck = false;
         if self.engine.facts().active_expire {
             match self.engine.facts().replication.is_replica {
-                true => self.expire_own_keys(now_ms),
+                true => {
+                    self.roles.own_keys.expire(&self.locks, &mut self.engine, &self.homes, &mut self.outbox)
+                }
                 // Every key is this node's own now.
                 false => self.roles.own_keys.clear(),
             }
@@ -182,7 +181,9 @@ impl Core {
             if self.engine.may_expire() && !came_back {
                 self.engine.stopwatch.begin();
                 let has_removed = self.expire_cycle(now_ms);
-                self.engine.totals_mut().expire_ns += self.note_event(LatencyEvent::ExpireCycle);
+                let ns = self.engine.stopwatch.lap();
+                self.engine.note_event(LatencyEvent::ExpireCycle, ns);
+                self.engine.totals_mut().expire_ns += ns;
                 let (place, furthest) = (self.engine.keyspace.expiry_place(), self.upkeep.expiry_place);
                 (is_stuck, self.upkeep.expiry_place) =
                     (!has_removed && place <= furthest, place.max(furthest));
@@ -194,14 +195,8 @@ impl Core {
         self.trim_caches();
         self.engine.keyspace.tidy_watchers();
         self.engine.keyspace.look_for_big();
-        self.upkeep.was_idle = self.defragment(DEFRAGMENT_STEPS) && !self.engine.keyspace.looks_for_big();
-    }
-
-    /// Keeps an event for LATENCY that has lasted since the stopwatch was begun, if it took long. Returns its nanoseconds.
-    pub(crate) fn note_event(&mut self, event: LatencyEvent) -> u64 {
-        let ns = self.engine.stopwatch.lap();
-        self.engine.note_event(event, ns);
-        ns
+        self.upkeep.was_idle = defragment(DEFRAGMENT_STEPS, &mut self.engine, &self.locks)
+            && !self.engine.keyspace.looks_for_big();
     }
 
     /// At the end of a turn: goes on with a command that takes steps, frees a little of what FLUSHALL and the like
@@ -210,14 +205,15 @@ impl Core {
         let works = self.go_on_with_script() || self.do_some_job();
         // The next command finds room, and its client has heard of what was evicted.
         self.look_at_memory();
-        let frees = self.engine.keyspace.background(FREE_STEPS) | self.pay_for_waste();
+        let frees = self.engine.keyspace.background(FREE_STEPS)
+            | self.memory.pay_for_waste(&mut self.engine, &self.locks);
         if self.engine.snapshots.has_ended_readings() {
             self.end_unread();
         }
-        let loads = self.loading.is_some() && self.load_some();
-        let drops = self.engine.keyspace.has_unnamed() && self.log_some_drops();
+        let loads = self.loader.is_active() && self.load_some();
+        let drops = self.engine.keyspace.has_unnamed() && lost_slots::log_some(&self.locks, &mut self.engine);
         let indexes = self.has_indexing() && self.search_some();
-        works || frees || loads || drops || indexes || self.eviction.is_evicting()
+        works || frees || loads || drops || indexes || self.memory.eviction.is_evicting()
     }
 
     /// Whether this core has indexes, or has to do with queries.
@@ -277,80 +273,11 @@ impl Core {
         true
     }
 
-    /// `timeout`: closes clients that sent and took nothing for so long.
-    fn end_idle_clients(&mut self) {
-        if self.engine.config().timeout() == 0 {
-            return;
-        }
-        let idle: Vec<ConnId> =
-            self.connections.values().filter(|c| self.is_idle_too_long(c)).map(|c| c.id).collect();
-        for conn in idle {
-            let Some(mut connection) = self.connections.remove(&conn) else { continue };
-            // The shell has the buffer into which a large value is received, or from which it is sent, and alone knows
-            // how far it is.
-            match connection.in_flight > 0 || connection.receives_apart() || connection.flow.pace.is_paused()
-            {
-                true => self.outputs.push_back(Output::AskMoved(conn)),
-                false => self.end_idle(&mut connection),
-            }
-            self.put_back(connection);
-        }
-    }
-
-    /// Whether `timeout` ends a client, as far as the core knows. Clients that wait for a key or for the end of a pause are
-    /// not idle, nor are subscribers, monitors and those that become replicas.
-    pub(crate) fn is_idle_too_long(&self, connection: &Connection) -> bool {
-        let timeout_us = u64::from(self.engine.config().timeout()) * 1_000_000;
-        let idle_us = self.engine.now().unix_us.saturating_sub(connection.last_us);
-        let waits_for_client = connection.is_ready()
-            && connection.session.subscriptions.is_none()
-            && connection.session.monitor.is_none();
-        timeout_us != 0 && idle_us > timeout_us && waits_for_client && !connection.stage.is_gone()
-    }
-
-    pub(crate) fn end_idle(&mut self, connection: &mut Connection) {
-        self.log(LogLevel::Verbose, "Closing idle client", connection);
-        self.end_connection(connection);
-    }
-
-    /// `client-output-buffer-limit`: looks again at clients with replies above the soft limit, of which
-    /// nothing is heard.
-    fn end_slow_readers(&mut self) {
-        let settings = self.engine.settings();
-        if settings.output_limits.has_no_soft_limit() {
-            return;
-        }
-        let above = |connection: &Connection| {
-            let soft = settings.output_limit_of(&connection.session).soft_bytes;
-            soft != 0 && connection.output_bytes() as u64 >= soft
-        };
-        let slow: Vec<ConnId> =
-            self.connections.values().filter(|connection| above(connection)).map(|c| c.id).collect();
-        for conn in slow {
-            if let Some(connection) = self.connections.remove(&conn) {
-                self.put_back(connection);
-            }
-        }
-    }
-
-    /// Asks whether the system has memory left. An allocation that it refuses ends the process, so commands that need
-    /// memory are refused before.
-    fn look_at_system(&mut self) {
-        let is_short = !keyspace::has_room(SYSTEM_RESERVE);
-        if is_short != std::mem::replace(&mut self.system_is_short, is_short) {
-            let text = match is_short {
-                true => "The system has no memory left: commands that need some are refused",
-                false => "The system has memory again: commands that need some are served",
-            };
-            self.outputs.push_back(Output::Log(LogLevel::Warning, text.into()));
-        }
-    }
-
     /// Brings the counters that are computed on demand up to date, for INFO. Those that need a look at every client stay as they
     /// are unless it `shows_clients`.
     pub(crate) fn refresh_totals(&mut self, shows_clients: bool) {
         if shows_clients {
-            self.clients.measure(&mut self.connections);
+            self.memory.of_connections = self.client_limit.measure(&mut self.connections);
             self.engine.measure_scripts();
             let totals = self.engine.totals_mut();
             totals.paused_clients = self.parked.count(Queue::Gate) as u64;
@@ -366,7 +293,7 @@ impl Core {
         let budget = Some(&self.engine.facts().node.budget).filter(|_| self.id == 0);
         let (total, queries, counted) =
             budget.map_or((0, 0, 0), |it| (it.total(), it.balance().queries, it.balance().counted()));
-        let buffers = self.clients.unclaimed + (total - queries).max(0);
+        let buffers = self.client_limit.unclaimed + (total - queries).max(0);
         let (used, transient) =
             (self.used_memory(), buffers + queries + self.engine.keyspace.garbage_memory() as i64);
         let totals = self.engine.totals_mut();
@@ -374,7 +301,7 @@ impl Core {
         totals.moved_clients = self.relocation.moved_away();
         totals.own_keys = self.roles.own_keys.len() as u64;
         totals.timed_clients = self.blocked.count_timed() as u64;
-        totals.client_memory = (self.clients.lasting + buffers) as u64;
+        totals.client_memory = (self.memory.of_connections + buffers) as u64;
         totals.used_memory = used + transient;
         totals.excused_memory = transient - counted;
         totals.startup_memory = startup_memory(self.id);

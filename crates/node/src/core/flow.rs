@@ -1,11 +1,11 @@
 //! Gives flow control (`crate::flow`) its events, and carries out its verdicts.
 
-use super::{table, Core};
+use super::Core;
 use crate::clients::connection::{Connection, Whereabouts};
+use crate::clients::idle;
 use crate::flow::limit::ClientMemory;
 use crate::flow::{Cause, Deferred, Moved, Verdict};
-use crate::message::ConnId;
-use crate::output::Output;
+use crate::ids::ConnId;
 use cluster::LogLevel;
 use resp::OwnedBatch;
 
@@ -20,14 +20,12 @@ impl Core {
         }
     }
 
-    /// The answer to [`Output::AskMoved`]: so many bytes have come on the connection, and so many has the client taken.
+    /// The answer to [`Output::AskMoved`](crate::Output::AskMoved): so many bytes have come on the connection, and so many has the client taken.
     pub fn handle_moved(&mut self, conn: ConnId, received: u64, taken: u64) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         let verdict = self.flow.handle_moved(&mut connection, Moved { received, taken }, &self.engine);
         self.follow_verdict(&mut connection, verdict);
-        if self.is_idle_too_long(&connection) {
-            self.end_idle(&mut connection);
-        }
+        idle::end_if_idle(&mut connection, &mut self.engine, &mut self.outbox);
         self.put_back(connection);
     }
 
@@ -38,12 +36,12 @@ impl Core {
 
     /// Returns what the clients of this core take.
     pub fn client_memory(&self) -> ClientMemory {
-        self.clients.here
+        self.client_limit.here
     }
 
     /// Sets what the clients of the other cores take.
     pub fn set_clients_elsewhere(&mut self, clients: ClientMemory) {
-        self.clients.elsewhere = clients;
+        self.client_limit.elsewhere = clients;
     }
 
     /// At the beginning of a turn: closes the clients that take too much, and lets those go on for which there is memory.
@@ -51,11 +49,15 @@ impl Core {
     pub(crate) fn look_at_flow(&mut self) {
         self.flow.review(&mut self.engine);
         self.close_victims();
-        self.flow.ask_for_progress(&mut self.connections, self.engine.now().unix_ms(), &mut self.outputs);
+        self.flow.ask_for_progress(
+            &mut self.connections,
+            self.engine.now().unix_ms(),
+            &mut self.outbox.outputs,
+        );
         let mut from = 0;
         while self.flow.waiting() > 0 {
             let Some(conn) = self.flow.next_served(&mut from, &self.engine) else { break };
-            self.connections.remove(&conn).into_iter().for_each(|connection| self.put_back(connection));
+            self.review_connection(conn);
         }
     }
 
@@ -69,8 +71,8 @@ impl Core {
                 .for_each(|conn| self.evict(conn, Cause::Budget.line()));
         }
         let limit = self.engine.settings().maxmemory_clients;
-        if self.clients.is_above(limit) {
-            for conn in self.clients.poll_victims(&self.connections, limit) {
+        if self.client_limit.is_above(limit) {
+            for conn in self.client_limit.poll_victims(&self.connections, limit) {
                 self.evict(conn, (LogLevel::Notice, "Evicting client"));
             }
         }
@@ -81,7 +83,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         if connection.may_be_evicted() {
             self.engine.totals_mut().evicted_clients += 1;
-            self.log(level, what, &connection);
+            connection.log(level, what, &mut self.outbox);
             self.end_connection(&mut connection);
         }
         self.put_back(connection);
@@ -91,11 +93,11 @@ impl Core {
     pub(crate) fn follow_verdict(&mut self, connection: &mut Connection, verdict: Verdict) {
         match verdict {
             Verdict::Wait => {}
-            Verdict::Run => self.make_runnable(connection),
+            Verdict::Run => self.agenda.make_runnable(connection),
             Verdict::Close(cause) => {
                 let (level, what) = cause.line();
                 self.engine.totals_mut().evicted_clients += u64::from(cause == Cause::Budget);
-                self.log(level, what, connection);
+                connection.log(level, what, &mut self.outbox);
                 self.end_connection(connection);
             }
         }
@@ -125,24 +127,7 @@ impl Core {
         }
         self.note_replies(connection);
         if !connection.input.is_empty() {
-            self.make_runnable(connection);
+            self.agenda.make_runnable(connection);
         }
-    }
-
-    /// Writes a line about a client to the log.
-    pub(crate) fn log(&mut self, level: LogLevel, what: &str, connection: &Connection) {
-        let session = &connection.session;
-        let text = format!(
-            "{what}: id={} addr={} laddr={} name={} db={} qbuf={} omem={} cmd={}",
-            session.id,
-            session.peer,
-            session.local,
-            String::from_utf8_lossy(session.name.as_deref().unwrap_or_default()),
-            session.db,
-            connection.query_bytes(),
-            connection.output_bytes(),
-            table().name_at(session.last_command).unwrap_or("NULL"),
-        );
-        self.outputs.push_back(Output::Log(level, text));
     }
 }

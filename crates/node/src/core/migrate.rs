@@ -2,8 +2,9 @@
 
 use super::Core;
 use crate::control::ToAdmin;
+use crate::ids::ConnId;
 use crate::large_values::migrate::{Action, Context, Ending, Moving, Shipped};
-use crate::message::{Batch, ConnId, Message, Work};
+use crate::message::{Batch, Message, Work};
 use crate::waits::{Event, Queue, Wait};
 use commands::migrate::Migration;
 use commands::statistics::WaitReason;
@@ -14,7 +15,7 @@ use resp::{Args, Reply};
 impl Core {
     /// Begins the MIGRATE that is a batch's next command.
     pub(crate) fn begin_migration(&mut self, batch: Box<Batch>, migration: Migration) {
-        let moving = Moving::new(self.next_name(), migration, batch.commands.args(batch.next), self.cores);
+        let moving = Moving::new(self.names.draw(), migration, batch.commands.args(batch.next), self.cores);
         self.migrate_some(batch, Box::new(moving));
     }
 
@@ -34,7 +35,7 @@ impl Core {
             batch
         };
         match action {
-            Action::Travel(core) => self.send(core, Message::Batch(with(batch, moving))),
+            Action::Travel(core) => self.outbox.send(core, Message::Batch(with(batch, moving))),
             Action::GoHome => self.go_home(with(batch, moving)),
             Action::Wait(wait) => self.park(with(batch, moving), wait),
             Action::AwaitRoom => {
@@ -43,7 +44,7 @@ impl Core {
             }
             Action::Yield => self.continue_later(batch, Work::Migrate(moving)),
             Action::Ship(shipment) => {
-                self.tell(ToAdmin::Ship(shipment));
+                self.outbox.tell(ToAdmin::Ship(shipment));
                 self.park(with(batch, moving), Wait::ControlPlane);
             }
             Action::Release(holds, deletion) => {

@@ -46,7 +46,7 @@ impl Core {
             ("batches", Rest, !self.departures.is_empty() || self.waiters.has_ready()),
             ("an opening", Rest, self.has_shares()),
             ("a snapshot", Rest, self.has_snapshot()),
-            ("a load", Rest, self.loading.is_some()),
+            ("a load", Rest, self.loader.is_active()),
         ];
         all.into_iter()
             .filter(move |&(_, delays, is_pending)| is_pending && delays >= least)

@@ -11,13 +11,13 @@ use slot::Homes;
 impl Core {
     /// Indexes what has changed, does a step for queries, and passes their answers on. Returns whether there is more to do at once.
     pub(crate) fn search_some(&mut self) -> bool {
-        if self.accept_paused {
+        if self.lingering.keeps_out() {
             self.searches.cancel(|conn| self.connections.get(&conn).is_some_and(|it| it.lingers));
         }
         let was_closed = self.locks.is_closed();
-        let mut has_woken = self.look_at_indexes();
+        let mut has_woken = self.memory.look_at_indexes(&mut self.engine);
         let has_more = self.step_in_indexes();
-        has_woken |= self.look_at_indexes();
+        has_woken |= self.memory.look_at_indexes(&mut self.engine);
         if !self.act_for_searches() && !has_woken && (!was_closed || self.locks.is_closed()) {
             return has_more;
         }
@@ -48,8 +48,8 @@ impl Core {
         while let Some(action) = self.searches.poll_action() {
             has_acted = true;
             match action {
-                Action::Send(core, message) => self.send(core, message),
-                Action::AskNode(request) => self.tell(ToCluster::AskForPart(request)),
+                Action::Send(core, message) => self.outbox.send(core, message),
+                Action::AskNode(request) => self.outbox.tell(ToCluster::AskForPart(request)),
                 Action::Reply(batch, query) => {
                     self.word_reply(batch, Gathered { query: Some(Ok(*query)), ..Gathered::default() }, false)
                 }

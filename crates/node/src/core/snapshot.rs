@@ -31,8 +31,9 @@ impl Core {
     /// for the copy, they go on waiting.
     pub fn is_snapshot_awaited(&self) -> bool {
         let snapshots = &self.engine.snapshots;
-        let needs_memory = snapshots.may_free_removed() && self.is_near_limit();
-        (needs_memory || snapshots.may_hurry(|hold| self.busy.is_awaited(hold))) && !self.system_is_short
+        let needs_memory = snapshots.may_free_removed() && self.memory.is_near_limit(&self.engine);
+        (needs_memory || snapshots.may_hurry(|hold| self.busy.is_awaited(hold)))
+            && !self.memory.system_is_short()
     }
 
     /// Goes on with the snapshot: a short step, so that the shell can look at the time after each. Whether there is more to

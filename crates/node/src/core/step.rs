@@ -6,10 +6,11 @@
 //!     a batch: `Core::step` --------------'                            '--> a detour: the caller takes it
 //! ```
 
-use super::{table, Core};
+use super::Core;
 use crate::core::plan::{Detour, Plan, Planner};
 use crate::large_values::prepare::Locked;
 use crate::message::{Batch, Work};
+use crate::table;
 use commands::table::Trait;
 use commands::{Command, CommandError, Later, Run, Session, Transaction};
 use engine::{after_command, begin_command, Found, How, Input, KeysAre, Outcome, Request};
@@ -230,7 +231,14 @@ impl Core {
             return outcome;
         }
         if self.roles.takes_own_keys && session.stream.is_none() {
-            self.note_own_keys(session.db, found, args);
+            self.roles.own_keys.note(
+                session.db,
+                found,
+                args,
+                &mut self.engine,
+                &self.homes,
+                &mut self.outbox,
+            );
         }
         let has_changed_databases = is_script && self.engine.take_changed_databases();
         if has_changed_databases {
@@ -313,7 +321,7 @@ impl Core {
         // A command that was refused after its last step has left its work.
         (batch.reach, batch.work) = (None, None);
         if let Some(wait) = batch.wait.take() {
-            self.leave_queues(batch.conn, &wait);
+            self.tickets().leave_queues(batch.conn, &wait);
         }
         self.flow.count_batch(batch, &mut self.engine);
     }
@@ -326,7 +334,7 @@ impl Core {
                 return Step::Answered;
             }
             Outcome::Later(later) => match *later {
-                Later::Key(wait) => self.take_tickets(batch, wait),
+                Later::Key(wait) => self.tickets().take_tickets(batch, wait),
                 Later::Steps(steps) => batch.work = Some(Box::new(Work::Begin(steps))),
                 Later::Room(bytes) => batch.flow.defers = Some(bytes),
             },

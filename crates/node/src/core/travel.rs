@@ -11,14 +11,21 @@
 //! 1. A batch owns its bytes; it is in one place: in a message, in a tour, or parked (`crate::waits`).
 //! 2. After a disconnect the batch runs to its end, unless it has waited (`crate::clients::presence`); its replies are dropped at home.
 
+use crate::clients::access;
 use crate::clients::cluster_cache::{Cached, Key};
 use crate::clients::connection::{Connection, Whereabouts};
-use crate::control::ControlRequest;
+use crate::clients::inquiry::Answer;
+use crate::control::{ControlRequest, ToReplication};
 use crate::core::plan::Detour;
 use crate::core::step::{Holding, Step};
-use crate::core::{table, Answer, Core};
+use crate::core::Core;
 use crate::flow::{BatchFlow, Deferred};
-use crate::message::{Batch, ConnId, Message};
+use crate::ids::ConnId;
+use crate::message::{Batch, Message};
+use crate::output::Output;
+use crate::replication::errand::Ran;
+use crate::replication::log_backlog;
+use crate::table;
 use crate::waits::Wait;
 use commands::table::Trait;
 use commands::{CommandError, Run, RunsAt, Session};
@@ -60,7 +67,7 @@ impl Core {
             // Its command has been tried where the connection is.
             return self.go_home(batch);
         }
-        self.look_at_open_log();
+        log_backlog::limit_turn(&mut self.engine);
         if batch.atomic && self.must_lock(&batch) {
             return self.ask_locks(batch);
         }
@@ -74,7 +81,7 @@ impl Core {
             // Commands that are answered in steps, and transactions, end elsewhere.
             self.flow.count_batch(&mut batch, &mut self.engine);
             if batch.is_over() {
-                if self.awaits_eviction(&batch.session) {
+                if self.memory.awaits_eviction(&batch.session, &self.engine) {
                     return self.park(batch, Wait::Eviction);
                 }
                 break;
@@ -112,7 +119,7 @@ impl Core {
             }
             Detour::Travel(core) => {
                 batch.session.may_publish = false;
-                self.send(core, Message::Batch(batch));
+                self.outbox.send(core, Message::Batch(batch));
             }
             Detour::Lock if self.script_needs_all_keys(&batch) => {
                 self.need_all_keys(&mut batch);
@@ -134,7 +141,7 @@ impl Core {
     pub(crate) fn go_home(&mut self, batch: Box<Batch>) {
         match batch.origin == self.id {
             true => self.batch_is_home(batch),
-            false => self.send(batch.origin, Message::Done(batch)),
+            false => self.outbox.send(batch.origin, Message::Done(batch)),
         }
     }
 
@@ -151,10 +158,10 @@ impl Core {
             self.engine.keyspace.discard_buffer(big);
         }
         if let Some(ticket) = batch.conn.errand() {
-            return self.errand_is_home(ticket, batch);
+            return self.outbox.tell(ToReplication::Ran(Ran::of(ticket, batch)));
         }
         if let Some(ticket) = batch.conn.inquiry() {
-            return self.answer_inquiry(ticket, Answer::Replies(batch.reply));
+            return self.outbox.ask(Output::Answer(ticket, Box::new(Answer::Replies(batch.reply))));
         }
         if batch.session.gets_pushes() {
             self.deliver_here();
@@ -167,10 +174,14 @@ impl Core {
         }
         connection.take_replies(&mut batch);
         connection.highest = batch.highest;
-        let has_lost_rights = self.has_lost_rights(&mut batch.session);
+        let has_lost_rights = access::has_lost_rights(&mut batch.session, self.engine.config());
         connection.take_session(Session { may_publish: false, ..batch.session });
         if has_lost_rights {
-            self.end_without_rights(&mut connection);
+            // It gets its replies, unless there may be messages among them that it must not have.
+            connection.session.close = true;
+            if connection.session.gets_pushes() && !connection.stage.is_gone() {
+                self.end_connection(&mut connection);
+            }
         }
         connection.out.set_protocol(connection.session.protocol);
         if connection.session.close {
@@ -181,7 +192,7 @@ impl Core {
         }
         self.note_replies(&mut connection);
         if !connection.input.is_empty() {
-            self.make_runnable(&mut connection);
+            self.agenda.make_runnable(&mut connection);
         }
         self.put_back(connection);
     }
@@ -227,7 +238,7 @@ impl Core {
         let Batch { conn, highest, ref session, .. } = *batch;
         let request =
             ControlRequest { core: self.id, conn, session: session.clone(), command, routing, highest };
-        self.tell(Box::new(request));
+        self.outbox.tell(Box::new(request));
         self.park(batch, Wait::ControlPlane);
     }
 
@@ -282,7 +293,7 @@ impl Core {
             batch.session.end_transaction();
         }
         if batch.transaction.is_none() {
-            batch.session.close |= self.has_lost_rights(&mut batch.session);
+            batch.session.close |= access::has_lost_rights(&mut batch.session, self.engine.config());
         }
         let goes_on = if is_report { self.pass_report(batch, shows_role) } else { Some(batch) };
         goes_on.into_iter().for_each(|batch| self.travel(batch));

@@ -2,8 +2,10 @@
 
 use super::Core;
 use crate::clients::connection::Whereabouts;
+use crate::clients::half_closed;
 use crate::clients::presence::Delay;
-use crate::message::{Batch, ConnId};
+use crate::ids::ConnId;
+use crate::message::{Batch, Message};
 use crate::plain;
 use crate::waits::locks::Waiter;
 use crate::waits::{Event, Queue, Wait};
@@ -151,6 +153,36 @@ impl Core {
                 batches.iter_mut().for_each(|batch| batch.session.may_publish = true);
                 self.departures.append(&mut batches);
             }
+        }
+    }
+
+    /// Ends a batch before its next command, and its connection behind the replies so far.
+    #[cold]
+    pub(crate) fn drop_commands(&mut self, mut batch: Box<Batch>) {
+        if let Some(wait) = batch.wait.take() {
+            self.tickets().leave_queues(batch.conn, &wait);
+        }
+        (batch.work, batch.transaction) = (None, None);
+        (batch.session.in_exec, batch.session.close) = (false, true);
+        self.departures.push_back(batch);
+    }
+
+    /// Has all cores give up on the commands of this one's closed clients, if these keep new clients out.
+    pub(crate) fn look_for_abandoned(&mut self) {
+        let share = self.engine.config().maxclients() as usize / self.homes.holders().count_ones() as usize;
+        let Some(closed) = self.lingering.abandoned(&self.connections, share) else { return };
+        for core in 0..self.cores {
+            match core == self.id {
+                true => self.end_abandoned(core, &closed),
+                false => self.outbox.send(core, Message::Abandoned(closed[..].into())),
+            }
+        }
+    }
+
+    /// Drops the commands of these closed clients of the core `origin`, if they wait at a gate that does not open.
+    pub(crate) fn end_abandoned(&mut self, origin: u8, closed: &[ConnId]) {
+        for batch in half_closed::take_abandoned(&mut self.parked, origin, closed, &mut self.outbox) {
+            self.drop_commands(batch);
         }
     }
 

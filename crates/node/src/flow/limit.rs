@@ -8,7 +8,7 @@
 //! 2. For `maxmemory`, the connections themselves count like keys. Their buffers belong to the buffer budget.
 
 use crate::clients::connection::{Connection, Connections};
-use crate::message::ConnId;
+use crate::ids::ConnId;
 
 /// What clients take.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,9 +24,7 @@ pub struct ClientMemory {
 pub(crate) struct ClientLimit {
     pub here: ClientMemory,
     pub elsewhere: ClientMemory,
-    /// Rule 2: the bytes of the connections here without their buffers.
-    pub lasting: i64,
-    /// The bytes of their buffers that the budget does not count: small ones, and strings that are sent by reference.
+    /// The bytes of buffers here that the budget does not count: small ones, and strings that are sent by reference.
     pub unclaimed: i64,
     needs_others: bool,
 }
@@ -57,9 +55,10 @@ impl ClientLimit {
         self.here.total -= std::mem::take(&mut connection.counted);
     }
 
-    /// Adds up what the clients of this core take.
-    pub fn measure(&mut self, connections: &mut Connections) {
-        (self.here, self.lasting, self.unclaimed) = Default::default();
+    /// Adds up what the clients of this core take. Returns the bytes of the connections without their buffers (rule 2).
+    pub fn measure(&mut self, connections: &mut Connections) -> i64 {
+        (self.here, self.unclaimed) = Default::default();
+        let mut lasting = 0;
         for connection in connections.values_mut() {
             connection.counted = 0;
             self.count(connection);
@@ -67,9 +66,10 @@ impl ClientLimit {
                 + connection.session.queued_memory()
                 + connection.session.watched_memory()
                 + connection.made_memory();
-            self.lasting += connection.counted - (buffers + connection.unsent.bytes()) as i64;
+            lasting += connection.counted - (buffers + connection.unsent.bytes()) as i64;
             self.unclaimed += buffers.saturating_sub(connection.flow.holding.claimed()) as i64;
         }
+        lasting
     }
 
     /// Returns whether this core may have to close clients, because those of the node take more than `limit` bytes.

@@ -17,7 +17,8 @@ mod pace;
 pub use pace::{Cause, Moved, Verdict, INPUT_KEPT, REPLIES_KEPT};
 
 use crate::clients::connection::{Connection, Connections, Whereabouts};
-use crate::message::{Batch, ConnId};
+use crate::ids::ConnId;
+use crate::message::Batch;
 use crate::output::Output;
 use commands::budget::{Buffers, Holding, Overdrawn, Ticket, LITTLE, SMALL};
 use engine::Engine;

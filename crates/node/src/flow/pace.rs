@@ -11,7 +11,7 @@
 //! 2. While the buffer budget is tight, only such a client gets more: for its replies or for its commands, whichever are shorter.
 //! 3. A client that waits for the node gets no more, because that wait ends by itself.
 
-use crate::core::TICK_MS;
+use crate::TICK_MS;
 use cluster::LogLevel;
 use config::OutputLimit;
 

@@ -13,14 +13,13 @@
 //!    value, such as its expiry or FLUSHALL, does not disturb the reading (`keyspace::Pin`).
 //! 3. A value that is made from a payload is made apart, and stored at once when it is whole: its key is not busy.
 
-use crate::core::Core;
-use crate::message::{Batch, Message, Work};
-use crate::waits::{Event, Queue, Wait};
+use crate::large_values::prepare::Preparation;
+use crate::message::{Batch, Work};
 use commands::dump::value::limits_for;
 use commands::later::{Dumping, Restoring};
-use commands::Steps;
-use engine::Reading;
-use keyspace::{Key, Pin, Pinned};
+use engine::{Engine, Reading};
+use keyspace::{Key, Pinned};
+use slot::{Homes, Slot};
 
 /// Bytes of payload that one step writes or reads, about.
 const STEP: usize = 64 * 1024;
@@ -32,102 +31,50 @@ impl Work {
     }
 }
 
-impl Core {
-    /// Does one step of one job. Whether there is more to do.
-    pub(crate) fn do_some_job(&mut self) -> bool {
-        if let Some(batch) = self.parked.pop(Queue::Step) {
-            self.go_on(batch);
-            self.run_ready();
-        }
-        self.parked.has(Queue::Step)
-    }
+/// What the core has to do after a step of DUMP or RESTORE.
+pub(crate) enum Action {
+    /// The DUMP begins on this other core, which has its key.
+    Travel(u8),
+    /// The DUMP begins when this slot is released.
+    AwaitSlot(Slot),
+    /// The next step follows in a later turn.
+    Yield(Work),
+    /// The command runs like any other, with what the steps have made.
+    Run(Work),
+    /// The key is not busy any more. The payload is the reply. Without one, the value was taken away, and the DUMP runs at once.
+    Release(Reading, Option<Dumping>),
+}
 
-    /// Ends the reading of a value. The value must be here, not away with its slot.
-    pub(crate) fn end_reading(&mut self, reading: Reading) {
-        self.engine.keyspace.unpin(reading.pin);
-        self.wake(Event::KeyReleased(reading.hold));
+/// Does the first step of a DUMP.
+pub(crate) fn begin_dump(batch: &Batch, core: u8, homes: &Homes, mut preparation: Preparation<'_>) -> Action {
+    let args = batch.commands.args(batch.next);
+    let (at, place) = preparation.engine.find(args).first.expect("it has a key");
+    if homes.of(place.slot) != core {
+        return Action::Travel(homes.of(place.slot));
     }
-
-    /// Does the next step of a batch's work.
-    pub(crate) fn go_on(&mut self, mut batch: Box<Batch>) {
-        let work = batch.work.take().expect("its command takes steps");
-        self.engine.stopwatch.begin();
-        match *work {
-            Work::Begin(Steps::Dump) => self.begin_dump(batch),
-            Work::Begin(Steps::Restore) => self.restore_some(batch, Restoring::default()),
-            Work::Begin(Steps::Migrate(migration)) => self.begin_migration(batch, *migration),
-            Work::Migrate(moving) => self.migrate_some(batch, moving),
-            Work::Dump(reading, dumping) => self.dump_some(batch, reading, dumping),
-            Work::Restore(restoring) => self.restore_some(batch, restoring),
-            Work::Script => self.keep_script(batch),
-            Work::Restored(_) | Work::AtOnce => unreachable!("it runs as any other"),
-            Work::Gathered(_) => unreachable!("it is at its connection"),
-        }
+    if preparation.locks.blocks(place.slot) {
+        return Action::AwaitSlot(place.slot);
     }
-
-    pub(crate) fn continue_later(&mut self, mut batch: Box<Batch>, work: Work) {
-        batch.session.spent_ns += self.engine.stopwatch.lap();
-        batch.work = Some(Box::new(work));
-        self.park(batch, Wait::In(Queue::Step));
+    match preparation.begin_reading(batch.session.db, &Key { bytes: args.get(at), place }) {
+        Some(reading) => dump_some(reading, Dumping::new(), preparation.engine),
+        None => Action::Run(Work::AtOnce),
     }
+}
 
-    fn run_again(&mut self, mut batch: Box<Batch>, work: Work) {
-        batch.session.spent_ns += self.engine.stopwatch.lap();
-        batch.work = Some(Box::new(work));
-        self.departures.push_back(batch);
+/// Writes the next part of a DUMP's payload.
+pub(crate) fn dump_some(reading: Reading, mut dumping: Dumping, engine: &Engine) -> Action {
+    match engine.keyspace.pinned(&reading.pin) {
+        Pinned::Here(value) if dumping.step(value, STEP) => Action::Release(reading, Some(dumping)),
+        Pinned::Here(_) | Pinned::Away => Action::Yield(Work::Dump(reading, dumping)),
+        Pinned::Taken => Action::Release(reading, None),
     }
+}
 
-    fn begin_dump(&mut self, mut batch: Box<Batch>) {
-        let args = batch.commands.args(batch.next);
-        let (at, place) = self.engine.find(args).first.expect("it has a key");
-        let home = self.homes.of(place.slot);
-        if home != self.id || self.locks.blocks(place.slot) {
-            batch.work = Some(Box::new(Work::Begin(Steps::Dump)));
-            return match home == self.id {
-                true => self.park(batch, Wait::Slot(place.slot)),
-                false => self.send(home, Message::Batch(batch)),
-            };
-        }
-        match self.preparation().begin_reading(batch.session.db, &Key { bytes: args.get(at), place }) {
-            Some(reading) => self.dump_some(batch, reading, Dumping::new()),
-            None => self.run_again(batch, Work::AtOnce),
-        }
-    }
-
-    fn dump_some(&mut self, mut batch: Box<Batch>, reading: Reading, mut dumping: Dumping) {
-        match self.dump_pinned(&reading.pin, &mut dumping) {
-            Some(false) => self.continue_later(batch, Work::Dump(reading, dumping)),
-            Some(true) => {
-                self.end_reading(reading);
-                batch.session.spent_ns += self.engine.stopwatch.lap();
-                self.answer(&mut batch, |_, reply| {
-                    reply.bulk_pieces(dumping.into_pieces());
-                    true
-                });
-                self.departures.push_back(batch);
-            }
-            None => {
-                self.end_reading(reading);
-                self.run_again(batch, Work::AtOnce);
-            }
-        }
-    }
-
-    /// Writes some of a pinned value: whether that was all of it. None if somebody has taken it elsewhere.
-    pub(crate) fn dump_pinned(&self, pin: &Pin, dumping: &mut Dumping) -> Option<bool> {
-        match self.engine.keyspace.pinned(pin) {
-            Pinned::Here(value) => Some(dumping.step(value, STEP)),
-            Pinned::Away => Some(false),
-            Pinned::Taken => None,
-        }
-    }
-
-    fn restore_some(&mut self, batch: Box<Batch>, mut restoring: Restoring) {
-        let (args, engine) = (batch.commands.args(batch.next), &self.engine);
-        let limits = limits_for(&batch.session, &engine.settings().types, engine.config());
-        match restoring.step(args, engine.effects().wanted, &limits, STEP) {
-            None => self.continue_later(batch, Work::Restore(restoring)),
-            Some(restored) => self.run_again(batch, Work::Restored(restored)),
-        }
+/// Reads the next part of a RESTORE's payload.
+pub(crate) fn restore_some(batch: &Batch, mut restoring: Restoring, engine: &Engine) -> Action {
+    let limits = limits_for(&batch.session, &engine.settings().types, engine.config());
+    match restoring.step(batch.commands.args(batch.next), engine.effects().wanted, &limits, STEP) {
+        None => Action::Yield(Work::Restore(restoring)),
+        Some(restored) => Action::Run(Work::Restored(restored)),
     }
 }

@@ -23,8 +23,9 @@
 //!
 //! Not here: moving and parking the batch (`core/migrate.rs`).
 
+use crate::ids::ConnId;
 use crate::large_values::busy::Busy;
-use crate::message::{Batch, ConnId, Work};
+use crate::message::{Batch, Work};
 use crate::searches::Searches;
 use crate::waits::locks::Locks;
 use crate::waits::Wait;

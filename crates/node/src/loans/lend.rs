@@ -22,16 +22,19 @@
 
 use crate::core::plan::Detour;
 use crate::core::step::{Holding, Step};
-use crate::core::{table, Core, Found};
+use crate::core::Core;
 use crate::large_values::needs::{self, Need};
 use crate::large_values::prepare::Locked;
 use crate::loans::{Borrowed, Taker, Wanted};
 use crate::message::{Batch, Lent, Message, Returned};
 use crate::order::share::{ChangedKey, Loan, Task};
+use crate::replication::log_backlog;
+use crate::table;
 use crate::waits::{Queue, Wait};
 use commands::budget::Overdrawn;
 use commands::table::Trait;
 use commands::{Command, Run, Session};
+use engine::Found;
 use engine::How;
 use keyspace::LentSlot;
 use resp::Args;
@@ -91,7 +94,7 @@ impl Core {
     }
 
     fn borrow_for(&mut self, wanting: Vec<(Box<Batch>, Wanted)>) {
-        let name = self.next_name();
+        let name = self.names.draw();
         let loan = self.loans.begin(name, self.id, wanting);
         if loan.homes().all(|home| home == self.id) {
             return self.lend(loan);
@@ -267,7 +270,7 @@ impl Core {
         let lent = Lent { loan: loan.id, slots, refused, highest: 0 };
         match loan.runner {
             runner if runner == self.id => self.borrow(self.id, lent),
-            runner => self.send(runner, Message::Lent(Box::new(lent))),
+            runner => self.outbox.send(runner, Message::Lent(Box::new(lent))),
         }
     }
 
@@ -306,7 +309,7 @@ impl Core {
                 for (batch, _) in batches {
                     match home == self.id {
                         true => self.departures.push_back(batch),
-                        false => self.send(home, Message::Batch(batch)),
+                        false => self.outbox.send(home, Message::Batch(batch)),
                     }
                 }
             }
@@ -315,7 +318,7 @@ impl Core {
     }
 
     fn is_turn_full(&mut self) -> bool {
-        self.look_at_open_log();
+        log_backlog::limit_turn(&mut self.engine);
         self.engine.gates().turn_is_full
     }
 
@@ -403,7 +406,7 @@ impl Core {
             }
         }
         for (home, slots) in returns {
-            self.send(home, Message::Return(Box::new(Returned { slots, highest: 0 })));
+            self.outbox.send(home, Message::Return(Box::new(Returned { slots, highest: 0 })));
         }
         if has_own {
             self.locks.release(loan.slots_of(self.id));

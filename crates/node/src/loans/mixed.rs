@@ -8,7 +8,7 @@
 //! to begin again. To travel would take a hop for most commands. So the client's core borrows the slots of all commands at once
 //! (`loans/lend.rs`), and runs the commands in their order.
 
-use crate::clients::input::Scratch;
+use crate::clients::scratch::Scratch;
 use commands::table::Trait;
 use commands::{Run, Session};
 use engine::Engine;

@@ -4,9 +4,9 @@
 //! when the node has grown by a leeway on top of it. The gate follows figures of the whole node, since a command is admitted on its
 //! connection's core.
 
-use crate::core::Core;
+use crate::memory::Memory;
 use commands::indexing::{Room, Usage};
-use engine::{IndexGate, SyncGate};
+use engine::{Engine, IndexGate, SyncGate};
 
 /// The leeway is one of so many parts of `maxmemory`, and so many bytes at least.
 const LEEWAY: i64 = 32;
@@ -29,44 +29,43 @@ impl Unfreed {
     }
 }
 
-impl Core {
+impl Memory {
     /// Brings the room of builds and the gate of writers up to date. Returns whether the gate has opened.
-    pub(crate) fn look_at_indexes(&mut self) -> bool {
-        let limit = self.engine.settings().maxmemory as i64;
-        let used = if limit == 0 { 0 } else { self.used_by_node() };
-        let room = if limit == 0 { Room::default() } else { Room::of(self.usage(used, limit)) };
-        self.engine.set_room_for_indexes(room);
-        let status = &self.engine.facts().node.index_status;
+    pub fn look_at_indexes(&mut self, engine: &mut Engine) -> bool {
+        let limit = engine.settings().maxmemory as i64;
+        let used = if limit == 0 { 0 } else { self.used_by_node(engine) };
+        let room = if limit == 0 { Room::default() } else { Room::of(usage(used, limit, engine)) };
+        engine.set_room_for_indexes(room);
+        let status = &engine.facts().node.index_status;
         let gate = match () {
             () if self.unfreed.holds_writers(status.to_be_freed(), used, limit) => IndexGate::Memory,
             () if status.is_behind() => IndexGate::Documents,
             () => IndexGate::Open,
         };
-        let has_opened = self.engine.set_index_gate(gate) > gate;
+        let has_opened = engine.set_index_gate(gate) > gate;
         if has_opened {
             // Other cores may sleep while their writers wait.
             self.eviction.wake_others();
         }
         has_opened
     }
+}
 
-    fn usage(&self, used: i64, limit: i64) -> Usage {
-        let engine = &self.engine;
-        let ignores_limit =
-            engine.gates().sync == SyncGate::Replica || engine.config().replica_ignore_maxmemory();
-        let (status, process) = (&engine.facts().node.index_status, &engine.facts().process);
-        let known = [process.container_memory, process.system_memory].into_iter().filter(|&bytes| bytes > 0);
-        Usage {
-            limit,
-            used,
-            of_indexes: status.memory(),
-            repeated: status.repeated(),
-            available: known.min().map_or(i64::MAX, |bytes| bytes as i64),
-            evicts: engine.settings().victims.is_some() && !engine.gates().out_of_memory,
-            only_volatile: engine.settings().victims.is_some_and(|victims| victims.only_volatile),
-            lacks_victims: status.lacks_victims(),
-            is_copy: self.is_replica() && ignores_limit,
-        }
+fn usage(used: i64, limit: i64, engine: &Engine) -> Usage {
+    let ignores_limit =
+        engine.gates().sync == SyncGate::Replica || engine.config().replica_ignore_maxmemory();
+    let (status, process) = (&engine.facts().node.index_status, &engine.facts().process);
+    let known = [process.container_memory, process.system_memory].into_iter().filter(|&bytes| bytes > 0);
+    Usage {
+        limit,
+        used,
+        of_indexes: status.memory(),
+        repeated: status.repeated(),
+        available: known.min().map_or(i64::MAX, |bytes| bytes as i64),
+        evicts: engine.settings().victims.is_some() && !engine.gates().out_of_memory,
+        only_volatile: engine.settings().victims.is_some_and(|victims| victims.only_volatile),
+        lacks_victims: status.lacks_victims(),
+        is_copy: engine.facts().replication.is_replica && ignores_limit,
     }
 }
 

@@ -1,6 +1,8 @@
 //! Keeps a core within `maxmemory`: eviction, defragmentation, and the memory of indexes.
 
 pub(crate) mod evict;
-pub(crate) mod indexes;
-pub(crate) mod limit;
-pub(crate) mod waste;
+mod indexes;
+mod limit;
+mod waste;
+
+pub(crate) use limit::{defragment, Memory};

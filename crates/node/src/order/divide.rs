@@ -23,9 +23,9 @@
 //!    replies were long lately, that is none.
 
 use crate::clients::connection::{Connection, Whereabouts};
-use crate::clients::input::Scratch;
+use crate::clients::scratch::Scratch;
 use crate::core::plan::{Detour, Plan};
-use crate::core::{Core, Found};
+use crate::core::Core;
 use crate::order::prefetch;
 use crate::order::share::{Commands, Member, Piece, Section, Share, Task};
 use crate::waits::{Event, Queue};
@@ -33,6 +33,7 @@ use commands::joined::join;
 use commands::table::Joined;
 use commands::{Command, ReplyMode, Row, Session};
 use cross_core::order::{Order, Stamp};
+use engine::Found;
 use engine::{KeysAre, Request};
 use resp::{Args, Mark, OwnedBatch, Reply};
 use slot::Slot;
@@ -651,7 +652,7 @@ impl Core {
         }
         self.note_replies(&mut connection);
         if !connection.input.is_empty() {
-            self.make_runnable(&mut connection);
+            self.agenda.make_runnable(&mut connection);
         }
         self.put_back(connection);
     }

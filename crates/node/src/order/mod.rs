@@ -20,7 +20,7 @@ pub(crate) mod prefetch;
 pub mod share;
 
 use crate::core::plan::{Detour, Plan};
-use crate::core::{Core, Found};
+use crate::core::Core;
 use crate::large_values::prepare::Locked;
 use crate::loans::Taker;
 use crate::message::{CalledOff, Message};
@@ -30,6 +30,7 @@ use crate::waits::Wait;
 use commands::joined::join;
 use commands::{Later, Session};
 use cross_core::order::Place;
+use engine::Found;
 use engine::{Caller, How, KeysAre, Outcome, Request};
 use resp::{Args, Mark, OwnedBatch, Reply};
 use std::collections::{HashMap, VecDeque};
@@ -366,7 +367,7 @@ impl Core {
         let _ = row.for_each_key(args, |at| slots.push(slot::slot_of(args.get(at))));
         slots.sort_unstable();
         slots.dedup();
-        let taker = self.next_name();
+        let taker = self.names.draw();
         let has_all = self.locks.take(taker, slots.iter().copied());
         self.loans.add_taker(taker, Taker::Command(delayed, slots));
         assert!(!has_all, "one of them is held");
@@ -470,7 +471,7 @@ impl Core {
         }
         match commands.owner {
             owner if owner == self.id => self.share_answered(self.id, commands),
-            owner => self.send(owner, Message::Answered(commands)),
+            owner => self.outbox.send(owner, Message::Answered(commands)),
         }
     }
 }

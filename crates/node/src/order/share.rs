@@ -3,14 +3,14 @@
 //! An entry is a group of shares, one for each core that it concerns. All of them have the same [`Stamp`], which tells the
 //! entry's place.
 
-use crate::core::Found;
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use cluster::Family;
 use commands::budget::{Claim, Holding};
 use commands::subscribers::Push;
 use commands::tracking::Tracker;
 use commands::{Command, Session, Table};
 use cross_core::order::Stamp;
+use engine::Found;
 use engine::How;
 use keyspace::Place;
 use replication::sync::Shown;

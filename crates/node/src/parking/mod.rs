@@ -26,6 +26,7 @@ mod long_work;
 mod participant;
 
 pub use coordinator::Coordinator;
+pub(crate) use move_slices::Slices;
 pub use participant::Participant;
 
 use crate::blocking::waiters::Waiters;

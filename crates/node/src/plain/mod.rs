@@ -12,14 +12,14 @@
 //! 5. The links of a relay end with its node, or their blocked commands would take jobs that nobody gets. If the node may have
 //!    restarted, each link gets an empty frame, which a machine that has forgotten the link answers with a reset.
 //!
-//! Not here: changing connections and their batches (`plain/follow.rs`).
+//! Not here: changing connections and their batches (`follow.rs`, `core/plain.rs`).
 
-mod follow;
+pub(crate) mod follow;
 
 use crate::clients::connection::{Connection, Connections, Whereabouts};
-use crate::core::TICK_MS;
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use crate::output::Replies;
+use crate::TICK_MS;
 use canary::{is_planted, Bug};
 use cluster::PlainRoute;
 use commands::facts::CoreFacts;

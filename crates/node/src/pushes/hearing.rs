@@ -12,11 +12,13 @@
 //!    it publishes. Mostly everything has been read, and the command runs in the same turn. A core answers for the connections
 //!    that are moving away from it, too.
 //! 2. A core that is busy for longer than [`PATIENCE_MS`] holds up nobody.
-//! 3. A client with a cache waits in the same way for the other cores to evict keys ([`Core::awaits_eviction`]).
+//! 3. A client with a cache waits in the same way for the other cores to evict keys (`Memory::awaits_eviction`).
 
-use crate::core::Core;
 use crate::message::{Batch, Message};
-use crate::waits::Event;
+use crate::outbox::Outbox;
+use crate::relocation::Relocation;
+use engine::Engine;
+use slot::Homes;
 use std::collections::VecDeque;
 
 /// How long a message waits for other cores to read.
@@ -78,86 +80,82 @@ impl Hearing {
     pub fn has_more(&self) -> bool {
         !self.new.is_empty() || !self.asked.is_empty()
     }
-}
 
-impl Core {
-    /// Whether somebody wants to publish: the shell then calls [`Core::set_unread`] before [`Core::run_runnable`].
-    pub fn wants_to_publish(&self) -> bool {
-        !self.hearing.new.is_empty()
+    /// Returns whether commands have come for which no core was asked yet.
+    pub fn has_new(&self) -> bool {
+        !self.new.is_empty()
     }
 
-    /// Tells which cores may not have read all that clients have sent to them, one bit each.
+    /// Notes which cores may not have read all that clients have sent to them, one bit each.
     pub fn set_unread(&mut self, cores: u64) {
-        self.hearing.unread = cores;
+        self.unread = cores;
     }
 
-    /// Once a turn, when all that has come is read.
-    pub(crate) fn go_on_publishing(&mut self) {
-        if self.hearing.is_empty() {
-            return;
-        }
-        let (Hearing { asked, behind_moves, .. }, moves) = (&mut self.hearing, self.relocation.begun());
-        behind_moves
-            .extend(asked.extract_if(.., |it| it.turn < self.round).map(|it| Request { moves, ..it }));
-        let told: Vec<_> = behind_moves.extract_if(.., |it| self.relocation.have_ended(it.moves)).collect();
-        for Request { core, number, .. } in told {
-            match core == self.id {
-                true => self.has_read(core, number),
-                false => self.send(core, Message::HasRead(number)),
-            }
-        }
-        if self.hearing.new.is_empty() {
-            return;
-        }
-        let batches = std::mem::take(&mut self.hearing.new);
-        self.relocation.show(self.connections.len());
-        let mut unread =
-            std::mem::take(&mut self.hearing.unread) | self.facts().node.client_cores.with_moves();
-        if std::mem::take(&mut self.hearing.asks_all) {
-            unread |= self.homes.holders() & !(1 << self.id);
+    /// Asks the cores that may have unread commands to read them. If there is none, returns the new commands, which can publish.
+    pub fn ask_cores(
+        &mut self,
+        turn: u64,
+        homes: &Homes,
+        engine: &Engine,
+        outbox: &mut Outbox,
+    ) -> Option<VecDeque<Box<Batch>>> {
+        let batches = std::mem::take(&mut self.new);
+        let mut unread = std::mem::take(&mut self.unread) | engine.facts().node.client_cores.with_moves();
+        if std::mem::take(&mut self.asks_all) {
+            unread |= homes.holders() & !(1 << outbox.core());
         }
         if unread == 0 {
-            return self.publish_all(batches);
+            return Some(batches);
         }
-        let number = self.hearing.next_round;
-        self.hearing.next_round += 1;
+        let number = self.next_round;
+        self.next_round += 1;
         for core in slot::ones(unread) {
-            match core == self.id {
-                true => self.is_asked_to_read(core, number),
-                false => self.send(core, Message::Read(number)),
+            match core == outbox.core() {
+                true => self.handle_request(core, number, turn),
+                false => outbox.send(core, Message::Read(number)),
             }
         }
-        let since_ms = self.engine.now().unix_ms();
-        self.hearing.rounds.push(Round { number, unread, since_ms, batches });
+        self.rounds.push(Round { number, unread, since_ms: engine.now().unix_ms(), batches });
+        None
     }
 
-    /// A core wants this one to read all that has come before it goes on.
-    pub(crate) fn is_asked_to_read(&mut self, from: u8, number: u64) {
-        self.hearing.asked.push(Request { core: from, number, turn: self.round, moves: 0 });
+    /// Notes that a core waits until this one has read all that has come by this turn.
+    pub fn handle_request(&mut self, from: u8, number: u64, turn: u64) {
+        self.asked.push(Request { core: from, number, turn, moves: 0 });
     }
 
-    /// A core has read what had come when it was asked.
-    pub(crate) fn has_read(&mut self, core: u8, number: u64) {
-        let rounds = &mut self.hearing.rounds;
-        let Some(at) = rounds.iter().position(|round| round.number == number) else { return };
-        rounds[at].unread &= !(1 << core);
-        if rounds[at].unread == 0 {
-            let round = rounds.remove(at);
-            self.publish_all(round.batches);
+    /// Answers the requests of earlier turns, once the connections that were moving have arrived. Returns the commands of this core
+    /// that have waited only for that.
+    pub fn answer_requests(
+        &mut self,
+        turn: u64,
+        relocation: &Relocation,
+        outbox: &mut Outbox,
+    ) -> Vec<VecDeque<Box<Batch>>> {
+        let moves = relocation.begun();
+        self.behind_moves
+            .extend(self.asked.extract_if(.., |it| it.turn < turn).map(|it| Request { moves, ..it }));
+        let told: Vec<_> = self.behind_moves.extract_if(.., |it| relocation.have_ended(it.moves)).collect();
+        let mut heard = Vec::new();
+        for Request { core, number, .. } in told {
+            match core == outbox.core() {
+                true => heard.extend(self.handle_answer(core, number)),
+                false => outbox.send(core, Message::HasRead(number)),
+            }
         }
+        heard
     }
 
-    /// Lets commands go on that have waited for [`PATIENCE_MS`].
-    pub(crate) fn end_long_rounds(&mut self) {
-        let now_ms = self.engine.now().unix_ms();
-        let rounds = &mut self.hearing.rounds;
-        let long = rounds.extract_if(.., |round| now_ms.saturating_sub(round.since_ms) >= PATIENCE_MS);
-        let batches = long.flat_map(|round| round.batches).collect();
-        self.publish_all(batches);
+    /// Notes that a core has read what had come when it was asked. Returns the commands for which it was the last one.
+    pub fn handle_answer(&mut self, core: u8, number: u64) -> Option<VecDeque<Box<Batch>>> {
+        let at = self.rounds.iter().position(|round| round.number == number)?;
+        self.rounds[at].unread &= !(1 << core);
+        (self.rounds[at].unread == 0).then(|| self.rounds.remove(at).batches)
     }
 
-    fn publish_all(&mut self, batches: VecDeque<Box<Batch>>) {
-        self.wake(Event::Heard(batches));
-        self.run_ready();
+    /// Rule 2: returns the commands that have waited for too long.
+    pub fn poll_impatient(&mut self, now_ms: u64) -> VecDeque<Box<Batch>> {
+        let long = self.rounds.extract_if(.., |round| now_ms.saturating_sub(round.since_ms) >= PATIENCE_MS);
+        long.flat_map(|round| round.batches).collect()
     }
 }

@@ -11,8 +11,7 @@ pub(crate) mod deliver;
 pub(crate) mod hearing;
 
 use crate::clients::connection::Connection;
-use crate::core::Core;
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use crate::order::share::{Posted, Share, Task};
 use commands::budget::{Budget, Claim, Use, SMALL};
 use commands::subscribers::Push;
@@ -259,8 +258,9 @@ impl Post {
         })
     }
 
-    /// Gives the entry its place. It has a number of its own, since entries without one may share a place.
-    pub fn enter(self, order: &Order, core: &mut Core) {
-        self.stamp.enter(order, true, |lost| core.give_up_number(lost));
+    /// Gives the entry its place. It has a number of its own, since entries without one may share a place. `give_up` gets
+    /// each number that was drawn in vain.
+    pub fn enter(self, order: &Order, give_up: impl FnMut(u64)) {
+        self.stamp.enter(order, true, give_up);
     }
 }

@@ -16,7 +16,7 @@
 //! 4. A running script keeps its pushes. They get the new seat, so that the client does not wait for the script's end.
 
 use super::MoveMessage;
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use canary::{is_planted, Bug};
 use commands::subscribers::{Audience, Notice, Push, Receivers, Seat};
 use cross_core::order::Place;

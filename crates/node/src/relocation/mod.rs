@@ -17,16 +17,16 @@
 //! 4. A connection on its way is in no core's list of clients. A tour that may have missed it is repeated (`MoveCheck`).
 //! 5. A SUBSCRIBE may be in the unread input. So PUBLISH waits for the moves that have begun before it (`pushes/hearing.rs`).
 //!
-//! Not here: the table of connections, and messages (`relocation/relocate.rs`).
+//! Not here: the table of connections, and messages (`relocate.rs`, `core/relocation.rs`).
 
-mod relocate;
+pub(crate) mod relocate;
 
 pub mod missed_pushes;
 pub mod slot_notices;
 
 use crate::clients::connection::{Connection, Whereabouts};
 use crate::flow::INPUT_KEPT;
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use commands::facts::{ClientCores, ClientFlags};
 use commands::subscribers::Seat;
 use slot::Homes;

@@ -2,7 +2,7 @@
 //!
 //! All cores get the same notices in the same order, but at different times. So a client takes along how many it has heard.
 
-use crate::message::ConnId;
+use crate::ids::ConnId;
 use cluster::SlotNotice;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -12,9 +12,9 @@
 //! 3. An errand can end with its first command that fails, even in the middle of a transaction.
 //! 4. Slices may move while an errand is on its way or waits. So what it needs never depends on where they are when it starts.
 
-use crate::control::ToReplication;
-use crate::core::{table, Core};
-use crate::message::{Batch, ConnId};
+use crate::ids::ConnId;
+use crate::message::Batch;
+use crate::table;
 use crate::tours::all_keys::Running;
 use commands::{Product, ReplyMode, Session, StreamErrors};
 use resp::{OwnedBatch, Reply};
@@ -49,21 +49,6 @@ pub struct Ran {
     pub errors: StreamErrors,
 }
 
-impl ConnId {
-    /// Connections of clients leave this bit alone: their high half is a place in a table.
-    const ERRAND: u64 = 1 << 63;
-
-    /// The name of an errand among connections.
-    pub(crate) fn of_errand(ticket: u64) -> ConnId {
-        ConnId(ticket | ConnId::ERRAND)
-    }
-
-    /// The errand of this name, if it is none of a connection.
-    pub(crate) fn errand(self) -> Option<u64> {
-        (self.0 & ConnId::ERRAND != 0).then_some(self.0 & !ConnId::ERRAND)
-    }
-}
-
 impl Batch {
     /// Goes on behind the command that has ended. If that is an errand's first to fail, it may be the last.
     #[inline]
@@ -82,20 +67,21 @@ impl Batch {
     }
 }
 
-impl Core {
-    /// Starts an errand.
-    pub(crate) fn run_errand(&mut self, errand: Errand) {
-        let alone = errand.alone && self.cores > 1;
-        let mut batch = self.errand_batch(errand);
+impl Errand {
+    /// Returns the batch that runs the errand for a core, which has to borrow all keys first if the errand is to run alone.
+    pub(crate) fn start(self, core: u8, cores: u8) -> Box<Batch> {
+        let alone = self.alone && cores > 1;
+        let mut batch = self.into_batch(core);
         if alone {
             batch.transaction = Some(Box::new(Running::of_errand(batch.commands.len())));
             batch.session.in_exec = true;
         }
-        self.departures.push_back(batch);
+        batch
     }
 
-    pub(crate) fn errand_batch(&self, errand: Errand) -> Box<Batch> {
-        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, product, .. } = errand;
+    /// Returns the commands as a batch of a core.
+    pub(crate) fn into_batch(self, core: u8) -> Box<Batch> {
+        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, product, .. } = self;
         let stream = Some(Box::new(StreamErrors {
             stops: stops_at_error,
             is_import,
@@ -105,7 +91,7 @@ impl Core {
         let session = Session { db, reply_mode: ReplyMode::Off, stream, ..Session::nobody() };
         let reply = Reply::new(session.protocol);
         Box::new(Batch {
-            origin: self.id,
+            origin: core,
             conn: ConnId::of_errand(ticket),
             session,
             commands,
@@ -125,10 +111,11 @@ impl Core {
             waiting: Default::default(),
         })
     }
+}
 
-    /// An errand is done.
-    pub(crate) fn errand_is_home(&mut self, ticket: u64, batch: Box<Batch>) {
-        let errors = batch.session.stream.map(|errors| *errors).unwrap_or_default();
-        self.tell(ToReplication::Ran(Ran { ticket, errors }));
+impl Ran {
+    /// Returns the result of an errand whose batch has ended.
+    pub(crate) fn of(ticket: u64, batch: Box<Batch>) -> Ran {
+        Ran { ticket, errors: batch.session.stream.map(|errors| *errors).unwrap_or_default() }
     }
 }

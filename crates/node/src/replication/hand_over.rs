@@ -8,9 +8,7 @@
 
 use crate::clients::connection::{Connection, Whereabouts};
 use crate::control::{ToControl, ToReplication};
-use crate::core::{table, Core};
-use crate::message::ConnId;
-use crate::output::Output;
+use crate::table;
 use commands::table::{Flags, Trait};
 
 /// Whether a client is blocked, in Redis's sense: by a command that may wait for long.
@@ -36,37 +34,4 @@ pub(crate) fn is_shown_blocked(connection: &Connection) -> bool {
 pub(crate) fn end_of_wait(connection: &Connection, with_error: bool) -> Option<ToControl> {
     let waits = matches!(connection.whereabouts, Whereabouts::Waiting(_));
     waits.then(|| ToReplication::EndWait { conn: connection.id, with_error }.into())
-}
-
-impl Core {
-    /// The control plane takes this connection: once its replies are out.
-    pub(crate) fn hand_over(&mut self, conn: ConnId) {
-        let Some(mut batch) = self.take_answered(conn) else { return };
-        let mut connection = self.connections.remove(&conn).expect("it had the batch");
-        connection.take_replies(&mut batch);
-        connection.whereabouts = Whereabouts::HandedOver;
-        if connection.big.is_some() {
-            // No replica sends a huge value behind PSYNC.
-            self.end_connection(&mut connection);
-        }
-        self.note_replies(&mut connection);
-        self.put_back(connection);
-    }
-
-    /// Passes on what commands have asked of the shell and of the control plane.
-    pub(crate) fn pass_on_requests(&mut self) {
-        let requests = self.engine.take_requests();
-        if let us @ 1.. = requests.sleep_us {
-            self.outputs.push_back(Output::Sleep(us));
-        }
-        if requests.has_changed_libraries {
-            self.tell(crate::control::ToAdmin::LibrariesChanged);
-        }
-        if requests.has_changed_definitions {
-            self.tell(crate::control::ToAdmin::DefinitionsChanged);
-        }
-        if requests.changes_replication_id {
-            self.tell(ToReplication::ChangeReplicationId);
-        }
-    }
 }

@@ -10,9 +10,10 @@
 //! 6. All cores wake for a load. Each stores keys only while it holds its own slice and no other.
 
 use crate::control::ToReplication;
-use crate::core::Core;
+use crate::outbox::Outbox;
 use commands::dump::value;
 use config::MaxmemoryPolicy;
+use engine::Engine;
 use keyspace::{Bulk, Form, NewValue, Place};
 use rdb::file::{Content, Usage};
 pub use rdb::MAX_STRING;
@@ -107,7 +108,7 @@ pub enum LoadError {
 }
 
 /// A load that is going on.
-pub(crate) struct Loading {
+struct Loading {
     reader: Reader,
     /// Whether all went well so far.
     result: Result<(), LoadError>,
@@ -123,13 +124,25 @@ enum Reader {
     Native(Box<native_snapshot::EntryReader>),
 }
 
-impl Core {
-    /// More entries.
-    pub(crate) fn load(&mut self, part: LoadPart) {
+/// The load of a core, if it has one.
+#[derive(Default)]
+pub(crate) struct Loader {
+    loading: Option<Box<Loading>>,
+}
+
+impl Loader {
+    /// Returns whether a load is going on.
+    #[inline]
+    pub fn is_active(&self) -> bool {
+        self.loading.is_some()
+    }
+
+    /// Takes more entries.
+    pub fn handle_part(&mut self, part: LoadPart, engine: &Engine, outbox: &mut Outbox) {
         let LoadPart { load, state, .. } = part;
         if state == LoadState::Abandoned {
             self.loading = None;
-            return self.tell(ToReplication::Loaded(Loaded {
+            return outbox.tell(ToReplication::Loaded(Loaded {
                 load,
                 bytes: 0,
                 expired: 0,
@@ -137,7 +150,7 @@ impl Core {
                 result: Ok(()),
             }));
         }
-        let keyspace::Setup { core, cores, .. } = self.engine.keyspace.setup();
+        let keyspace::Setup { core, cores, .. } = engine.keyspace.setup();
         let loading = self.loading.get_or_insert_with(|| {
             Box::new(Loading {
                 reader: match part.format {
@@ -155,22 +168,13 @@ impl Core {
         loading.parts.push_back(part);
     }
 
-    /// Stores some of what has come. Whether there is more to do now.
-    pub(crate) fn load_some(&mut self) -> bool {
-        if self.homes.slices_of(self.id) != 1 << self.id {
-            // A snapshot may keep a key busy, and so its slice in place.
-            self.engine.snapshot_work().break_off();
-            self.end_unread();
-            return false;
-        }
-        if !self.locks.idle() {
-            return false;
-        }
+    /// Stores some of what has come. Returns whether there is more to do now. The caller sees to rules 3 and 6.
+    pub fn store_some(&mut self, engine: &mut Engine, outbox: &mut Outbox) -> bool {
         let Some(mut loading) = self.loading.take() else { return false };
-        let mut budget = self.engine.facts().node.scale.of(STEP);
+        let mut budget = engine.facts().node.scale.of(STEP);
         while budget > 0 {
             if loading.result.is_ok() {
-                loading.result = self.store_entries(&mut loading, &mut budget);
+                loading.result = loading.store_entries(&mut budget, engine);
                 if budget == 0 {
                     break;
                 }
@@ -182,7 +186,7 @@ impl Core {
                 {
                     loading.result = Err(LoadError::Corrupt(Corrupt::Truncated));
                 }
-                self.tell(ToReplication::Loaded(Loaded { result: loading.result.clone(), ..part }));
+                outbox.tell(ToReplication::Loaded(Loaded { result: loading.result.clone(), ..part }));
                 if part.state == LoadState::Complete {
                     return false;
                 }
@@ -192,29 +196,31 @@ impl Core {
                 return false;
             };
             loading.current = Some(Loaded { load, bytes: bytes.len(), expired: 0, state, result: Ok(()) });
-            self.engine.snapshot_work().break_off();
+            engine.snapshot_work().break_off();
             if keys_here == KeysHere::Go {
-                self.engine.keyspace.flush_all();
-                self.engine.reset_hot_keys();
+                engine.keyspace.flush_all();
+                engine.reset_hot_keys();
             }
             loading.reader.feed(bytes);
         }
         self.loading = Some(loading);
         true
     }
+}
 
+impl Loading {
     /// Stores entries until the budget is used up, or they are.
-    fn store_entries(&mut self, loading: &mut Loading, budget: &mut usize) -> Result<(), LoadError> {
-        let (settings, config) = (self.engine.settings(), self.engine.config());
+    fn store_entries(&mut self, budget: &mut usize, engine: &mut Engine) -> Result<(), LoadError> {
+        let (settings, config) = (engine.settings(), engine.config());
         let limits = Limits { string_bytes: MAX_STRING, ..value::limits(&settings.types, config) };
-        let keyspace::Setup { hash_seed, databases, .. } = self.engine.keyspace.setup();
-        let (policy, now_ms) = (config.maxmemory_policy(), self.engine.now().unix_ms());
+        let keyspace::Setup { hash_seed, databases, .. } = engine.keyspace.setup();
+        let (policy, now_ms) = (config.maxmemory_policy(), engine.now().unix_ms());
         let mut store =
-            Store { keys: Bulk::new(&mut self.engine.keyspace), databases, policy, now_ms, expired: 0 };
-        if matches!(loading.keys_here, KeysHere::None | KeysHere::Go) {
+            Store { keys: Bulk::new(&mut engine.keyspace), databases, policy, now_ms, expired: 0 };
+        if matches!(self.keys_here, KeysHere::None | KeysHere::Go) {
             store.keys.ignore_repetitions(commands::debug::are_same);
         }
-        match &mut loading.reader {
+        match &mut self.reader {
             Reader::Rdb(reader) => loop {
                 match reader.next_borrowed(&limits, budget) {
                     Ok(Some(rdb::file::EntryRef { database, key, expiry, usage, value })) => {
@@ -236,10 +242,10 @@ impl Core {
                 }
             }
         }
-        if let Some(part) = &mut loading.current {
+        if let Some(part) = &mut self.current {
             part.expired += store.expired;
         }
-        match store.keys.finish() > 0 && loading.keys_here != KeysHere::Yield {
+        match store.keys.finish() > 0 && self.keys_here != KeysHere::Yield {
             true => Err(LoadError::Duplicate),
             false => Ok(()),
         }

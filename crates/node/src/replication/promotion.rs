@@ -7,9 +7,10 @@
 //! 2. A command that has begun is answered first, and no later one runs.
 //! 3. A connection may be on its way between two cores. The core at which it arrives looks at it, too.
 
-use crate::clients::connection::Connection;
-use crate::core::Core;
+use crate::clients::connection::{select, Connection, Connections};
+use crate::ids::ConnId;
 use commands::Session;
+use engine::Engine;
 
 /// When this core last saw its node become a primary.
 #[derive(Debug, Default)]
@@ -18,6 +19,15 @@ pub(crate) struct Promotion {
 }
 
 impl Promotion {
+    /// Notes that the node has become a primary. Returns the clients that would not notice, and have to be closed.
+    pub fn handle_promoted(&mut self, connections: &Connections, engine: &Engine) -> Vec<ConnId> {
+        if !engine.config().promotion_closes_dotnet_clients() {
+            return Vec::new();
+        }
+        self.at_us = Some(engine.now().unix_us);
+        select(connections, |connection| self.strands(connection))
+    }
+
     /// Returns whether a client still takes this node for a replica, and will not notice that it is none.
     pub fn strands(&self, connection: &Connection) -> bool {
         let session = &connection.session;
@@ -35,21 +45,4 @@ fn is_dotnet(session: &Session) -> bool {
     };
     let (library, name) = (session.lib_name.as_deref(), session.name.as_deref());
     has(library, "SE.Redis") || has(library, "NRedisStack") || has(name, "(SE.Redis-v")
-}
-
-impl Core {
-    /// The node has become a primary: closes the connections of clients that would not notice.
-    pub(crate) fn end_stranded_clients(&mut self) {
-        if !self.engine.config().promotion_closes_dotnet_clients() {
-            return;
-        }
-        self.roles.promotion.at_us = Some(self.engine.now().unix_us);
-        let stranded =
-            self.connections.values().filter(|connection| self.roles.promotion.strands(connection));
-        for conn in stranded.map(|connection| connection.id).collect::<Vec<_>>() {
-            let Some(mut connection) = self.connections.remove(&conn) else { continue };
-            connection.stage.close_after_replies();
-            self.put_back(connection);
-        }
-    }
 }

@@ -13,13 +13,11 @@
 //!    to their cores and are not divided: otherwise there might always be an entry.
 
 use crate::control::{HeldBy, ToCluster, ToReplication, WritesHeld};
-use crate::core::Core;
 use crate::message::Message;
-use crate::waits::Event;
+use crate::outbox::Outbox;
 use commands::Paused;
-use slot::SlotSet;
+use engine::Engine;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// After so many ticks, a hold counts as a pause (`presence.rs`). Shorter ones, as for CLUSTER SETSLOT, drop nobody's writes.
 const LONG_TICKS: u32 = 10;
@@ -90,19 +88,18 @@ impl Holds {
         self.stages.contains(&Stage::Answered)
     }
 
-    fn count_done(&mut self, by: HeldBy, version: u64) {
+    /// Notes that a core has no writes in the order, and puts none there while this demand is in force.
+    pub fn count_done(&mut self, by: HeldBy, version: u64) {
         *self.done.entry((by, version)).or_default() += 1;
     }
-}
 
-impl Core {
     /// Returns the pause that INFO shows. Back-pressure is no pause.
-    pub(crate) fn pause_in_force(&self) -> Paused {
-        let (gates, now_ms) = (self.engine.gates(), self.engine.now().unix_ms());
+    pub fn pause_in_force(&self, engine: &Engine) -> Paused {
+        let (gates, now_ms) = (engine.gates(), engine.now().unix_ms());
         if gates.pause.until_ms > now_ms {
             Paused::ByClient { left_ms: gates.pause.until_ms - now_ms, writes_only: gates.pause.writes_only }
-        } else if self.roles.holds.are_in_force() {
-            let stop = self.facts().node.stop.left_ms(now_ms);
+        } else if self.are_in_force() {
+            let stop = engine.facts().node.stop.left_ms(now_ms);
             stop.map_or(Paused::ForFailover, |left_ms| Paused::ForShutdown { left_ms })
         } else if gates.slots_held {
             Paused::ForMigration
@@ -111,89 +108,70 @@ impl Core {
         }
     }
 
-    /// Begins the hold of the demand with this number. Without a number, ends the hold.
-    pub(crate) fn set_hold(&mut self, by: HeldBy, demand: Option<u64>) {
-        if let (HeldBy::Cluster, Some(version), false) = (by, demand, self.roles.holds.is_of_cluster()) {
-            self.roles.holds.unbriefed = Some(version);
+    /// Begins to hold all writes, for the demand with this number.
+    pub fn begin(&mut self, by: HeldBy, version: u64) {
+        if by == HeldBy::Cluster && !self.is_of_cluster() {
+            self.unbriefed = Some(version);
         }
-        let Holds { stages, begun, .. } = &mut self.roles.holds;
-        match demand {
-            Some(version) => {
-                begun.push((by, version));
-                if stages[by as usize] == Stage::Released {
-                    stages[by as usize] = Stage::Begun(version);
-                }
-            }
-            None => {
-                stages[by as usize] = Stage::Released;
-                if !self.roles.holds.are_in_force() {
-                    self.roles.holds.ticks = 0;
-                }
-                // The other holder's demand may wait for a MIGRATE that is among these.
-                self.wake(Event::AskGatesAgain);
-            }
+        self.begun.push((by, version));
+        if self.stages[by as usize] == Stage::Released {
+            self.stages[by as usize] = Stage::Begun(version);
         }
-        self.set_gates();
-        self.relocation.set_handing_over(self.roles.holds.is_of_cluster() && self.config().has_plain_port());
-        self.brief_if_due();
     }
 
-    /// Another core has no writes in the order, and puts none there while this demand is in force.
-    pub(crate) fn handle_writes_done(&mut self, by: HeldBy, version: u64) {
-        self.roles.holds.count_done(by, version);
-        self.brief_if_due();
+    /// Ends the hold of one holder.
+    pub fn release(&mut self, by: HeldBy) {
+        self.stages[by as usize] = Stage::Released;
+        if !self.are_in_force() {
+            self.ticks = 0;
+        }
     }
 
-    /// Briefs the successor when all other cores hold their clients: a pipeline may have subscribed there. This is before the seal
-    /// that answers the hold.
-    fn brief_if_due(&mut self) {
-        let is_held = self.roles.holds.is_of_cluster();
-        let Holds { unbriefed, begun, done, .. } = &mut self.roles.holds;
+    /// Notes a demand to hold the writes to some slots (rule 4).
+    pub fn begin_for_slots(&mut self, version: u64) {
+        self.begun.push((HeldBy::Export, version));
+        self.slots = Some(version);
+    }
+
+    /// Returns the cluster's demand once all other cores hold their clients. Then the notes for the successor are written: earlier, a
+    /// pipeline might still subscribe on another core. This is before the seal that answers the hold.
+    pub fn poll_briefing(&mut self, cores: u8) -> Option<u64> {
+        let is_held = self.is_of_cluster();
         let is_due = |version: &mut u64| {
             let demand = (HeldBy::Cluster, *version);
-            !is_held || done.get(&demand).unwrap_or(&0) + u8::from(begun.contains(&demand)) == self.cores
+            !is_held || self.done.get(&demand).unwrap_or(&0) + u8::from(self.begun.contains(&demand)) == cores
         };
-        if let Some(version) = unbriefed.take_if(is_due).filter(|_| is_held) {
-            self.brief_successor(version);
-        }
+        self.unbriefed.take_if(is_due).filter(|_| is_held)
     }
 
-    /// Lets the writes to these slots wait, and those to no others.
-    pub(crate) fn hold_slots(&mut self, version: u64, slots: Arc<SlotSet>) {
-        self.engine.hold_slots(slots);
-        self.roles.holds.begun.push((HeldBy::Export, version));
-        self.roles.holds.slots = Some(version);
-        self.wake(Event::AskGatesAgain);
+    /// Returns whether [`Holds::answer`] has something to look at.
+    #[inline]
+    pub fn are_unanswered(&self) -> bool {
+        !self.begun.is_empty() || !self.done.is_empty()
     }
 
-    /// At the seal: tells the other cores and the control plane how far the demands are.
-    pub(crate) fn answer_holds(&mut self) {
-        let Holds { begun, done, .. } = &self.roles.holds;
-        if begun.is_empty() && done.is_empty() {
-            return;
-        }
-        let (here, cores) = (self.id, self.cores);
-        let waits = self.entries.may_write() || self.relocation.delays_hand_over();
-        let begun = if waits { Vec::new() } else { std::mem::take(&mut self.roles.holds.begun) };
-        for (by, version) in begun {
-            self.roles.holds.count_done(by, version);
+    /// At the seal: tells the other cores and the control plane how far the demands are. `is_done` says whether no write of this
+    /// core stands in the order, and `highest` is its last log number.
+    pub fn answer(&mut self, is_done: bool, cores: u8, highest: u64, outbox: &mut Outbox) {
+        let here = outbox.core();
+        for (by, version) in if is_done { std::mem::take(&mut self.begun) } else { Vec::new() } {
+            self.count_done(by, version);
             (0..cores)
                 .filter(|&to| to != here)
-                .for_each(|to| self.send(to, Message::WritesDone(by, version)));
+                .for_each(|to| outbox.send(to, Message::WritesDone(by, version)));
         }
-        let Holds { stages, slots, done, .. } = &mut self.roles.holds;
-        for ((by, version), _) in done.extract_if(.., |_, done| *done == cores) {
+        for ((by, version), _) in self.done.extract_if(.., |_, done| *done == cores) {
             if by == HeldBy::Export {
-                slots.take_if(|last| *last == version);
-            } else if stages[by as usize] == Stage::Begun(version) {
-                stages[by as usize] = Stage::Answered;
+                self.slots.take_if(|last| *last == version);
+            } else if self.stages[by as usize] == Stage::Begun(version) {
+                self.stages[by as usize] = Stage::Answered;
             }
-            let held = WritesHeld { version, highest: self.highest };
-            self.control.push_back(match by {
-                HeldBy::Cluster => ToCluster::WritesHeld(held).into(),
-                HeldBy::Replication => ToReplication::WritesHeld(held).into(),
-                HeldBy::Export => ToReplication::SlotsHeld(held).into(),
-            });
+            let held = WritesHeld { version, highest };
+            match by {
+                HeldBy::Cluster => outbox.tell(ToCluster::WritesHeld(held)),
+                HeldBy::Replication => outbox.tell(ToReplication::WritesHeld(held)),
+                HeldBy::Export => outbox.tell(ToReplication::SlotsHeld(held)),
+            }
         }
     }
 }

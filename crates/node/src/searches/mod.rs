@@ -21,7 +21,8 @@ mod queries;
 pub use jobs::SliceJobs;
 
 use crate::control::{PartReply, PartRequest};
-use crate::message::{Batch, ConnId, Message, Work};
+use crate::ids::ConnId;
+use crate::message::{Batch, Message, Work};
 use crate::waits::locks::Locks;
 use commands::indexing::{Answer, Ask, Job, Next, Query, Wave};
 use engine::Engine;

@@ -1,6 +1,7 @@
 //! The queries of a core's clients, while they wait for answers, for their next step, or rest between two waves.
 
-use crate::message::{Batch, ConnId};
+use crate::ids::ConnId;
+use crate::message::Batch;
 use commands::indexing::{Owners, Query, Task};
 use engine::Engine;
 use std::collections::{HashMap, VecDeque};

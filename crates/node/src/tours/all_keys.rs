@@ -19,9 +19,10 @@
 
 use crate::clients::connection::Whereabouts;
 use crate::core::plan::{Detour, Plan};
-use crate::core::{table, Core};
+use crate::core::Core;
 use crate::large_values::prepare::Locked;
 use crate::message::{Batch, CalledOff, Message, Purpose, Reopened, Tour};
+use crate::table;
 use crate::waits::locks::Holder;
 use crate::waits::{Event, Queue, Wait};
 use commands::{Command, Now, ReplyMode, Run, Session};
@@ -106,7 +107,7 @@ impl Core {
         }
         self.tours.ask_for_all_keys();
         let tour = Tour::new(
-            self.next_name(),
+            self.names.draw(),
             Purpose::Transaction,
             self.homes.holders() | 1 << self.id,
             true,
@@ -337,7 +338,7 @@ impl Core {
 
     fn return_keys(&mut self) {
         for keys in self.engine.return_all() {
-            self.send(keys.home(), Message::Reopen(Box::new(Reopened { keys, highest: 0 })));
+            self.outbox.send(keys.home(), Message::Reopen(Box::new(Reopened { keys, highest: 0 })));
         }
         self.preparation().prepare_wanted();
         self.wake(Event::KeysAtHome);

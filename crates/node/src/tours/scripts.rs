@@ -18,10 +18,12 @@
 use crate::control::ControlRequest;
 use crate::core::plan::Plan;
 use crate::core::step::Holding;
-use crate::core::{table, Core};
-use crate::message::{Batch, ConnId, Message, Purpose, Tour, Work};
+use crate::core::Core;
+use crate::ids::ConnId;
+use crate::message::{Batch, Message, Purpose, Tour, Work};
 use crate::output::Output;
 use crate::replication::errand::Errand;
+use crate::table;
 use crate::tours::all_keys::Running;
 use crate::waits::locks::Holder;
 use crate::waits::{Event, Queue, Wait};
@@ -135,15 +137,22 @@ impl Core {
         let session = Session { protocol, transaction: None, ..batch.session.clone() };
         let conn = ConnId::of_errand(0);
         let routing = self.engine.facts().routing.clone();
-        self.tell(Box::new(ControlRequest { core: self.id, conn, session, command, routing, highest: 0 }));
+        self.outbox.tell(Box::new(ControlRequest {
+            core: self.id,
+            conn,
+            session,
+            command,
+            routing,
+            highest: 0,
+        }));
     }
 
     fn start_tour_of_script(&mut self, commands: OwnedBatch) {
-        let mut batch = self.errand_batch(Errand { commands, ..Errand::default() });
+        let mut batch = Errand { commands, ..Errand::default() }.into_batch(self.id);
         let mut running = Running::of_errand(1);
         running.has_all_keys = true;
         batch.transaction = Some(Box::new(running));
-        let tour = Tour::new(self.next_name(), Purpose::Script, self.homes.all_cores(), false, batch);
+        let tour = Tour::new(self.names.draw(), Purpose::Script, self.homes.all_cores(), false, batch);
         self.send_tour(0, tour);
     }
 
@@ -165,11 +174,11 @@ impl Core {
             String::from_utf8_lossy(name)
         );
         let is_function = script.is_function;
-        self.outputs.push_back(Output::Log(LogLevel::Warning, text));
+        self.outbox.ask(Output::Log(LogLevel::Warning, text));
         self.engine.facts().node.scripts.set_stuck(self.id, is_function);
         if self.engine.has_borrowed_keys() {
             for core in slot::ones(self.homes.holders() & !(1 << self.id)) {
-                self.send(core, Message::SlowScript(is_function));
+                self.outbox.send(core, Message::SlowScript(is_function));
             }
         }
         self.refuse_because_of_script(is_function);
@@ -210,7 +219,7 @@ impl Core {
                 script::LogLevel::Notice => LogLevel::Notice,
                 script::LogLevel::Warning => LogLevel::Warning,
             };
-            self.outputs.push_back(Output::Log(level, String::from_utf8_lossy(&text).into_owned()));
+            self.outbox.ask(Output::Log(level, String::from_utf8_lossy(&text).into_owned()));
         }
     }
 }

@@ -15,13 +15,17 @@
 //!    goes on: whatever follows the tour on any core has a higher number. A tour that names the keys which it deletes has
 //!    each core log its own.
 
+use crate::clients::inquiry::finish_report;
 use crate::clients::listing::ClientsHere;
 use crate::control::ToReplication;
 use crate::core::plan::{Detour, Plan};
-use crate::core::{table, Core};
-use crate::message::{Batch, CalledOff, Closed, ConnId, Cut, Message, Purpose, Tour, Work};
+use crate::core::Core;
+use crate::ids::ConnId;
+use crate::message::{Batch, CalledOff, Closed, Cut, Message, Purpose, Tour, Work};
 use crate::order::share::{Closing, Share, Task};
+use crate::replication::cut;
 use crate::replication::errand::Errand;
+use crate::table;
 use crate::waits::{Event, Queue, Wait};
 use commands::budget::Overdrawn;
 use commands::table::{EveryCore, Flags, Trait};
@@ -78,7 +82,7 @@ impl Core {
             true => self.homes.holders() | u64::from(has_all_keys) << self.id,
             false => self.homes.all_cores(),
         };
-        let mut begun = Tour::new(self.next_name(), Purpose::Command, cores, is_locked, batch);
+        let mut begun = Tour::new(self.names.draw(), Purpose::Command, cores, is_locked, batch);
         if let Some((_, row)) = found.row {
             let args = begun.batch.commands.args(begun.batch.next);
             begun.cores &= !commands::add_parked_cores(row, args, self.facts(), &mut begun.gathered);
@@ -145,7 +149,7 @@ impl Core {
         let closed = Closed { tour: closing.tour, called_off, keys };
         match closing.owner {
             owner if owner == self.id => self.closed_for_tour(closed),
-            owner => self.send(owner, Message::Closed(Box::new(closed))),
+            owner => self.outbox.send(owner, Message::Closed(Box::new(closed))),
         }
     }
 
@@ -166,15 +170,15 @@ impl Core {
             return self.tours.put_off(cut);
         }
         self.tours.handle_start();
-        let batch = self.errand_batch(Errand { ticket: cut.id, ..Errand::default() });
-        let tour = Tour::new(self.next_name(), Purpose::Cut(cut), self.homes.all_cores(), true, batch);
+        let batch = Errand { ticket: cut.id, ..Errand::default() }.into_batch(self.id);
+        let tour = Tour::new(self.names.draw(), Purpose::Cut(cut), self.homes.all_cores(), true, batch);
         self.close_cores(tour, false);
     }
 
     pub(crate) fn send_tour(&mut self, core: u8, tour: Box<Tour>) {
         match core == self.id {
             true => self.visit(tour),
-            false => self.send(core, Message::Tour(tour)),
+            false => self.outbox.send(core, Message::Tour(tour)),
         }
     }
 
@@ -219,7 +223,7 @@ impl Core {
         match tour.purpose {
             _ if tour.called_off.is_some() => {}
             Purpose::Command | Purpose::Script => self.visit_for_command(&mut tour),
-            Purpose::Cut(ref cut) => self.cut(cut),
+            Purpose::Cut(ref cut) => cut::take(cut, &mut self.engine, &mut self.outbox),
             Purpose::Transaction => unreachable!("it visits nobody"),
         }
         self.reopen_after(tour.name);
@@ -230,9 +234,9 @@ impl Core {
             Onward::Home => None,
         };
         match next {
-            Some(core) => self.send(core, Message::Tour(tour)),
+            Some(core) => self.outbox.send(core, Message::Tour(tour)),
             None if tour.batch.origin == self.id => self.tour_is_home(tour),
-            None => self.send(tour.batch.origin, Message::Gathered(tour)),
+            None => self.outbox.send(tour.batch.origin, Message::Gathered(tour)),
         }
     }
 
@@ -308,15 +312,15 @@ impl Core {
         if !matches!(purpose, Purpose::Script) {
             self.tours.handle_end();
         }
-        gathered.totals.pause = self.pause_in_force();
+        gathered.totals.pause = self.roles.holds.pause_in_force(&self.engine);
         let kills_links = !gathered.killed_links.is_empty();
         if kills_links {
             // This core asks the hub next. A message from another core could come behind that question.
-            self.tell(ToReplication::KillLinks(std::mem::take(&mut gathered.killed_links)));
+            self.outbox.tell(ToReplication::KillLinks(std::mem::take(&mut gathered.killed_links)));
         }
         match purpose {
             Purpose::Cut(cut) if called_off.is_some() => return self.tours.put_off(cut),
-            Purpose::Cut(cut) => return self.tell(ToReplication::CutTaken(cut.id)),
+            Purpose::Cut(cut) => return self.outbox.tell(ToReplication::CutTaken(cut.id)),
             Purpose::Script => return self.engine.handle_tour_of_script(gathered),
             _ => {}
         }
@@ -375,7 +379,7 @@ impl Core {
     /// Words the reply of a tour, and the batch goes on. `is_informed` says that the reply shows facts of the hub.
     pub(crate) fn word_reply(&mut self, mut batch: Box<Batch>, gathered: Gathered, is_informed: bool) {
         if batch.wants_report() {
-            return self.finish_report(batch, gathered);
+            return finish_report(batch, gathered, &mut self.engine, &mut self.outbox);
         }
         let Batch { commands, session, reply, next, .. } = &mut *batch;
         let args = commands.args(*next);

@@ -41,7 +41,7 @@ impl Following {
                 false => self.shares[usize::from(to)].push_back(share),
             }
         }
-        post.enter(&self.order, core);
+        post.enter(&self.order, |lost| core.give_up_number(lost));
     }
 
     /// A core that has shares to do.

@@ -40,7 +40,7 @@ use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
 use canary::{is_planted, Bug};
 use cluster::LogLevel;
 use cross_core::order::Order;
-use node::core::TICK_MS;
+use node::TICK_MS;
 use node::{Core, FromControl, Message, Newcomer, Output, Replies, Share, ToCluster, ToControl};
 use replication::HeldReplies;
 use resp::{Protocol, Reply};
@@ -274,7 +274,7 @@ impl App {
             }
         }
         mesh.publish_shares();
-        post.enter(order, core);
+        post.enter(order, |lost| core.give_up_number(lost));
     }
 
     fn read_mail(&mut self, io: &mut dyn Io) {

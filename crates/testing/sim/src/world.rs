@@ -589,7 +589,7 @@ impl World {
                     false => self.shares[number][usize::from(to)].push_back(share),
                 }
             }
-            post.enter(&self.order, &mut self.cores[number]);
+            post.enter(&self.order, |lost| self.cores[number].give_up_number(lost));
         }
         while let Some(sealed) = self.cores[number].poll_sealed() {
             self.log.entry(sealed.number).or_default().push(sealed);

@@ -36,7 +36,7 @@ use apply::FileWriter;
 use commands::facts::REDIS_VERSION;
 use commands::statistics::JobKind;
 use migration::export::Export;
-use node::core::SnapshotPart;
+use node::SnapshotPart;
 use node::{Cut, FromControl, SnapshotFormat};
 use rdb::file::{holds_producers, Origin};
 use runtime::mailbox::Sender;

@@ -13,7 +13,7 @@
 use super::item::Part;
 use super::spool::{unnamed_file, BLOCK};
 use crate::control::hub::env::Env;
-use node::core::SNAPSHOT_AHEAD;
+use node::SNAPSHOT_AHEAD;
 use runtime::control::DataFile;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;

@@ -10,21 +10,23 @@
 //!    runnable. However much of it one turn has received, the others wait for one share.
 //! 2. Flow control (`crate::flow`) decides whether its commands may run, and whether it is read.
 
+use super::Core;
 use crate::clients::connection::{BigValue, Connection, Share, Whereabouts};
+use crate::clients::ending::free_buffer;
 use crate::clients::presence::Delay;
-use crate::clients::stage::Stage;
-use crate::core::{table, Core};
+use crate::clients::scratch::Scratch;
 use crate::flow::Cause;
+use crate::ids::ConnId;
 use crate::loans::mixed::Mixed;
-use crate::message::ConnId;
 use crate::output::Output;
+use crate::replication::log_backlog;
+use crate::table;
 use cluster::LogLevel;
 use engine::Outcome;
 use engine::{Found, How};
 use keyspace::{are_equal, Key};
 use resp::{ProtocolError, State};
 use std::ops::Range;
-use std::sync::Arc;
 
 /// Commands parsed, prefetched and run together.
 const CHUNK: usize = 32;
@@ -36,21 +38,9 @@ const COMMANDS_A_TURN: usize = 256;
 /// milliseconds where they go to a huge sorted set, and a client that comes meanwhile may wait for two turns. A pipeline of 16
 /// MSETs of ten keys still has its replies in one piece.
 const ARGS_A_TURN: usize = 512;
-/// Buffers above this size are let go in steps: one of them takes the kernel a millisecond.
-const LARGE_BUFFER: usize = 8 * 1024 * 1024;
 /// With `maxmemory`, the shell is asked for so many more bytes of a big value than have come. A value that is only announced then
 /// costs no keys.
 const BIG_STEP: usize = 1 << 20;
-
-/// Kept from turn to turn, so that parsing allocates nothing.
-#[derive(Default)]
-pub(crate) struct Scratch {
-    pub batch: resp::Batch,
-    /// Of each command of the batch.
-    pub found: Vec<Found>,
-    /// The commands whose first key is another than that of the command before.
-    pub runs: Vec<usize>,
-}
 
 impl Core {
     /// Bytes were received.
@@ -106,7 +96,7 @@ impl Core {
         let kept = self.execute_input(connection, input.as_slice());
         let done_with = input.keep(kept);
         connection.input = input;
-        self.let_go(done_with);
+        free_buffer(done_with, &mut self.engine);
     }
 
     /// Runs commands of `bytes`, which begins at a command's start. The part of it to be kept.
@@ -132,7 +122,7 @@ impl Core {
             }
             let share = connection.share;
             if share.commands == 0 || share.args == 0 {
-                self.make_runnable(connection);
+                self.agenda.make_runnable(connection);
                 break;
             }
             limits.authenticated = connection.session.is_admitted(self.engine.config().users());
@@ -172,7 +162,7 @@ impl Core {
                 Err(_) if !connection.is_ready() => break,
                 Err(error) => {
                     if error == ProtocolError::QueryTooBig {
-                        self.log(LogLevel::Warning, Cause::QueryLimit.line().1, connection);
+                        connection.log(LogLevel::Warning, Cause::QueryLimit.line().1, &mut self.outbox);
                     }
                     error.write(&mut connection.out);
                     self.engine.count_protocol_error(&error);
@@ -185,7 +175,7 @@ impl Core {
         scratch.batch.clear();
         self.scratch = scratch;
         if let Some(buffer) = connection.out.spare_buffer().and_then(|buffer| self.spare.keep(buffer)) {
-            self.let_go(buffer);
+            free_buffer(buffer, &mut self.engine);
         }
         self.note_replies(connection);
         done..end
@@ -234,7 +224,7 @@ impl Core {
                 self.flow.count(connection, &mut self.engine);
             }
             match received.capacity() >= whole {
-                true => self.outputs.push_back(Output::ReceiveBig { conn, received, whole: until }),
+                true => self.outbox.ask(Output::ReceiveBig { conn, received, whole: until }),
                 false => self.refuse_big_value(conn),
             }
         }
@@ -243,7 +233,11 @@ impl Core {
     /// Ends a connection whose next value the system has no memory for: what follows is that value, and no command.
     fn refuse_big_value(&mut self, conn: ConnId) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
-        self.log(LogLevel::Warning, "Closing client for want of memory for its next value", &connection);
+        connection.log(
+            LogLevel::Warning,
+            "Closing client for want of memory for its next value",
+            &mut self.outbox,
+        );
         connection.big = None;
         connection.input.take();
         ProtocolError::NoMemory.write(&mut connection.out);
@@ -265,7 +259,7 @@ impl Core {
             let late = self.depart(connection, scratch.batch.to_owned(bytes, 0));
             return self.departures.push_back(late);
         }
-        self.look_at_open_log();
+        log_backlog::limit_turn(&mut self.engine);
         self.look_up(connection.session.db, bytes, scratch);
         // The next command from which on it may be of use to divide them.
         let mut divisible = 0;
@@ -326,7 +320,7 @@ impl Core {
                 return;
             }
         }
-        if self.awaits_eviction(&connection.session) && !scratch.found.is_empty() {
+        if self.memory.awaits_eviction(&connection.session, &self.engine) && !scratch.found.is_empty() {
             let no_commands = self.depart(connection, resp::OwnedBatch::new());
             self.departures.push_back(no_commands);
         }
@@ -393,40 +387,6 @@ impl Core {
                 let members = (start..end).filter_map(|i| found[i].row?.1.first_member(batch.args(bytes, i)));
                 self.engine.keyspace.prefetch_members(db, Key { bytes: args.get(at), place }, members);
             }
-        }
-    }
-
-    /// Closes a connection at once: nothing more is read, replies are dropped.
-    pub(crate) fn end_connection(&mut self, connection: &mut Connection) {
-        let was_lost = matches!(std::mem::replace(&mut connection.stage, Stage::Ended), Stage::Lost { .. });
-        if connection.runs_here() {
-            connection.whereabouts = Whereabouts::Ready;
-        }
-        self.drop_buffers(connection);
-        if !was_lost {
-            self.outputs.push_back(Output::Close(connection.id));
-        }
-    }
-
-    /// Drops what a connection has sent and what it would be told.
-    pub(crate) fn drop_buffers(&mut self, connection: &mut Connection) {
-        let input = connection.input.take();
-        self.let_go(input);
-        self.drop_replies(connection);
-    }
-
-    /// Drops what a connection would be told.
-    pub(crate) fn drop_replies(&mut self, connection: &mut Connection) {
-        connection.in_flight = 0;
-        connection.unsent = Default::default();
-        let (replies, _) = connection.out.take_segments().into_parts();
-        self.let_go(replies);
-    }
-
-    /// Lets a buffer go, a large one in steps.
-    pub(crate) fn let_go(&mut self, buffer: Vec<u8>) {
-        if buffer.capacity() > LARGE_BUFFER {
-            self.engine.keyspace.discard_buffer(Arc::new(buffer));
         }
     }
 }
