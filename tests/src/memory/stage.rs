@@ -81,6 +81,7 @@ impl Theatre {
             outside: None,
             at_first: Figures::default(),
             most_of_scripts: 0,
+            lone_request: 0,
             is_worn: false,
         }
     }
@@ -118,6 +119,8 @@ pub struct Stage {
     outside: Option<Server>,
     at_first: Figures,
     most_of_scripts: u64,
+    /// The bytes of the largest request, which the promise does not cover.
+    pub lone_request: u64,
     is_worn: bool,
 }
 
@@ -176,14 +179,15 @@ impl Stage {
     }
 
     /// Lets the peak begin anew, at the resident memory of this moment.
-    pub fn reset_peak(&self) {
+    pub fn reset_peak(&mut self) {
+        self.lone_request = 0;
         process::reset_peak_resident_bytes(self.server.pid());
     }
 
     /// Returns the peak of the resident memory. Fails if that is above the promise, or if a key was evicted beside bystanders.
     pub fn judge_peak(&mut self) -> Outcome<u64> {
         let (now, peak) = (self.figures(), process::peak_resident_bytes(self.server.pid()));
-        let promised = promised_bytes(self.maxmemory, self.cores) + self.most_of_scripts;
+        let promised = promised_bytes(self.maxmemory, self.cores) + self.most_of_scripts + self.lone_request;
         let mut faults = Vec::new();
         if peak > promised {
             let [peak, promised, used] = [peak, promised, now.used].map(|bytes| bytes / MB);

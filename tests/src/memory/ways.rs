@@ -34,6 +34,8 @@ const HELD_BYTES: usize = 12 << 20;
 const LARGE_BYTES: usize = 32 << 10;
 /// The replies that a client leaves unread in the first round. The kernel's buffers take up to 4 MB.
 const UNREAD_BYTES: usize = 3 << 20;
+/// A lone transaction is spared however long it is, so its rounds end at this size.
+const LONE_BYTES: usize = 200 << 20;
 /// A client that does not read gives up sending when its socket has taken nothing for so long.
 const BLOCKED: Duration = Duration::from_millis(30);
 /// A node has done what it will do for clients that do not read when so many looks find no change.
@@ -248,11 +250,13 @@ fn leave_unread(stage: &mut Stage, prepared: &Prepared, traffic: Traffic, way: W
     let times = (UNREAD_BYTES * IDLE_CLIENTS / count).div_ceil(traffic.received);
     let (mut clients, mut bytes) = (Vec::new(), Vec::new());
     // The replies of the last round would be several times the promise.
-    in_rounds(stage, 32, |stage, factor| {
+    let most = if count == 1 { (LONE_BYTES / (times * traffic.sent)).min(32) } else { 32 };
+    in_rounds(stage, most, |stage, factor| {
         clients = (0..count).map(|_| stage.client()).collect();
         for (owner, client) in clients.iter_mut().enumerate() {
             bytes.clear();
             batch(prepared, way, owner, times * factor, &mut stage.control, &mut bytes)?;
+            stage.lone_request = if count == 1 { bytes.len() as u64 } else { 0 };
             // A transaction that is cut short would not run.
             send_while_taken(client, &bytes, if count == 1 { 30 * BLOCKED } else { BLOCKED });
         }
