@@ -62,7 +62,7 @@ pub use resp::write_command;
 pub use state::command_log;
 pub use state::search as indexing;
 pub use state::subscribers::Published;
-pub use state::transaction::{LongCall, LongReplies, RunsAt, Transaction, Watched, WatchedKey};
+pub use state::transaction::{RunsAt, ShownKeys, Transaction, Watched, WatchedKey};
 pub use state::{
     acl_log, budget, core_ports, facts, functions, hand_over, health, repeats, subscribers, tracking,
 };

@@ -7,23 +7,25 @@
 //!                                       '--> it waits until so many bytes are reserved, and runs again
 //! ```
 //!
-//! 1. A transaction that only reads is tried, measured and repeated as a whole.
-//! 2. A read that cannot wait, as behind a write in a transaction, has all the room of the node, whatever other clients take. If
-//!    that is too much together, the gate `overdrawn` holds the next such commands back before they begin.
-//! 3. The reply of a write is never cut. If a transaction goes on repeating long replies when they fill all room, its client is closed.
-//! 4. A read that takes steps reserves as much as its value takes before it begins.
-//! 5. A transaction may show each of its keys once, whole or in parts, and all that it removes, however long that is. Only what it repeats is bounded.
+//! 1. A read that cannot wait, as beside a write in a transaction, has all the room of the node, whatever other clients take. If that is
+//!    too much together, the gate `overdrawn` holds the next such commands back before they begin.
+//! 2. Beyond that room, a transaction may show each of its keys once. Further reads get an error. The reply of a write is never cut,
+//!    so its client is closed instead.
+//! 3. A read that takes steps reserves as much as its value takes before it begins.
+//! 4. A transaction that only reads is tried, measured and repeated as a whole.
 //!
 //! Not here: waiting and reserving (`node`).
 
 use crate::{Engine, Found, How, Outcome};
 use commands::budget::{Balance, Overdrawn, SMALL};
 use commands::table::Categories;
-use commands::{Command, CommandError, Later, LongCall, LongReplies, Run, Session};
+use commands::{Command, CommandError, Later, Run, Session};
 use resp::{Args, Mark, Reply};
 
 /// A reply that shows each of its values once is at most so many times as long as they are in memory.
 const EXPANSION: usize = 16;
+/// The same for the further replies of a transaction that shows a key in parts.
+const EXPANSION_IN_PARTS: usize = 4;
 /// Short replies add up. So behind this many bytes of a transaction's replies, only those up to [`TINY`] bytes count as short.
 const MANY: usize = 1 << 20;
 const TINY: usize = 256;
@@ -45,7 +47,7 @@ pub struct ReplyRoom {
     short: usize,
     /// The bytes up to which one reply may repeat values.
     most: usize,
-    /// Rule 1: the try of the transaction that runs.
+    /// Rule 4: the try of the transaction that runs.
     whole: Option<WholeTry>,
 }
 
@@ -78,7 +80,7 @@ impl ReplyRoom {
         self.short
     }
 
-    /// Rule 1: returns whether a transaction that only reads is being tried.
+    /// Rule 4: returns whether a transaction that only reads is being tried.
     pub(crate) fn is_trying_whole(&self) -> bool {
         self.whole.is_some()
     }
@@ -149,13 +151,12 @@ impl Engine {
                 }
                 _ => return outcome,
             };
-            let of_values = self.longest_without_repeats(session, args, found);
             if let Some(whole) = &mut self.reply_room.whole {
                 whole.missing += bytes;
-                self.credit(session, args, bytes.min(of_values));
+                self.note_shown_key(session, args, bytes.min(self.longest_without_repeats(session.db, args)));
                 return Outcome::Answered;
             }
-            match self.judge(session, reply, how, (bytes, of_values), Some(args)) {
+            match self.judge(session, reply, args, how, bytes) {
                 Verdict::Waits => return outcome,
                 Verdict::RunsAgain => room = usize::MAX,
                 Verdict::IsRefused => {
@@ -166,7 +167,7 @@ impl Engine {
         }
     }
 
-    /// Rule 1: lets the reads of a transaction share one try.
+    /// Rule 4: lets the reads of a transaction share one try.
     pub(crate) fn begin_whole_reply(&mut self, session: &mut Session, reply: &mut Reply, how: How) {
         let (from, room) = (reply.copied(), self.room_for(session, reply, how));
         self.reply_room.whole = Some(WholeTry { from, until: from.saturating_add(room), missing: 0 });
@@ -178,35 +179,27 @@ impl Engine {
         &mut self,
         session: &mut Session,
         (reply, mark): (&mut Reply, Mark),
-        how: How,
     ) -> Option<Result<usize, CommandError>> {
         let whole = self.reply_room.whole.take().filter(|whole| whole.missing > 0)?;
         let bytes = reply.copied() - whole.from + whole.missing;
         reply.discard_from(mark);
-        Some(match self.judge(session, reply, how, (bytes, self.most_for(session)), None) {
-            Verdict::Waits => Ok(bytes),
-            Verdict::RunsAgain | Verdict::IsRefused => Err(CommandError::reply_too_long()),
-        })
+        let is_refused = self.exceeds_limit(session, reply, bytes) || bytes > self.most_for(session);
+        Some(if is_refused { Err(CommandError::reply_too_long()) } else { Ok(bytes) })
     }
 
-    /// Rule 3: looks at the replies of a transaction, which [held](Reply::held) so many bytes `before` the command with these `args`. Its commands
-    /// take `queued` bytes. Returns whether the replies are to be dropped, because the client is closed.
+    /// Rule 2: looks at the replies of a transaction, which [held](Reply::held) so many bytes `before` the command with these `args`.
+    /// Returns whether they are to be dropped, because the client is closed.
     #[inline]
     pub fn has_overrun(
         &self,
         session: &mut Session,
         (reply, before): (&Reply, usize),
         args: Args<'_>,
-        queued: usize,
     ) -> bool {
         let bytes = reply.held().saturating_sub(before);
         if self.reply_room.is_bounded && is_long_part(before, bytes) && session.stream.is_none() {
-            // A read gets an error at the end of the room, and must not have its client closed before that.
-            let is_read = self.find(args).row.is_some_and(|(_, row)| row.can_repeat());
-            let taken = if is_read { 0 } else { queued.min(self.reply_room.most / 4 * 3) };
-            let room = self.most_for(session) - taken;
-            let is_new = self.credit(session, args, bytes);
-            let is_full = !is_new && before >= room && self.reply_room.whole.is_none();
+            self.note_shown_key(session, args, bytes);
+            let is_full = before >= self.most_for(session) && self.reply_room.whole.is_none();
             if is_full || self.hard_limit(session).is_some_and(|limit| reply.copied() >= limit) {
                 (session.has_overrun, session.close) = (true, true);
             }
@@ -214,58 +207,50 @@ impl Engine {
         session.has_overrun
     }
 
-    /// Rule 5: notes a long reply of so many bytes in a transaction. Returns whether it repeats no earlier one.
+    /// Rule 2: gives a transaction room for the keys of a command with a reply of so many `bytes`, unless it has shown them before.
     #[cold]
-    fn credit(&self, session: &mut Session, args: Args<'_>, bytes: usize) -> bool {
-        let Some(call) = self.long_call(session, args) else { return false };
-        let memory = self.keyspace.own_memory();
-        session.long_replies.get_or_insert_with(|| Box::new(LongReplies::at(memory))).add(call, bytes)
+    fn note_shown_key(&self, session: &mut Session, args: Args<'_>, bytes: usize) {
+        let (db, Found { row: Some((_, row)), first }) = (session.db, self.find(args)) else { return };
+        // A script without keys, or the patterns of SORT, may show any key.
+        let shows_any = row.reach.is_some() || first.is_none() && matches!(row.run, Run::Script(_));
+        let shown = session.shown_keys.get_or_insert_default();
+        if shows_any || first.is_some() {
+            let hash = first.filter(|_| !shows_any).map_or(0, |(_, place)| place.hash ^ u64::from(db));
+            if shown.keys.insert(hash) {
+                let of_keys = || EXPANSION_IN_PARTS * self.memory_of_keys(db, row, args);
+                shown.bytes += bytes + if shows_any { self.settings.maxmemory as usize } else { of_keys() };
+            }
+        }
     }
 
-    /// Returns what tells a command from others in a transaction, unless it can show no key.
-    fn long_call(&self, session: &Session, args: Args<'_>) -> Option<LongCall> {
-        let (found, db) = (self.find(args), u64::from(session.db));
-        let mix = |hash: u64, arg: &[u8]| hash.rotate_left(7) ^ self.keyspace.locate(arg).hash;
-        let ((_, row), command) = (found.row?, args.iter().fold(db, mix));
-        let Some((_, place)) = found.first else {
-            // Such a script may show any key.
-            let call = LongCall { command, key: db, most: self.settings.maxmemory as usize, moving: 0 };
-            return matches!(row.run, Run::Script(_)).then_some(call);
-        };
-        Some(LongCall {
-            command,
-            key: place.hash ^ db,
-            most: self.longest_without_repeats(session, args, &found),
-            moving: if row.may_write() { self.memory_of_keys(session.db, row, args) } else { 0 },
-        })
-    }
-
-    /// Rule 5: returns how long the replies of the transaction that runs may get with what it has shown once.
+    /// Returns how long the replies of a client's request may get, unless they can wait.
     #[inline]
     fn most_for(&self, session: &Session) -> usize {
-        let shown = session.long_replies.as_ref();
-        self.reply_room.most.saturating_add(shown.map_or(0, |shown| shown.credit(self.keyspace.own_memory())))
+        self.reply_room.most.saturating_add(session.shown_keys.as_ref().map_or(0, |shown| shown.bytes))
     }
 
     /// Returns by how many bytes a command may make its reply grow in this try.
     #[inline]
     fn room_for(&self, session: &mut Session, reply: &mut Reply, how: How) -> usize {
-        let ReplyRoom { first_try, whole, .. } = self.reply_room;
-        let room = match whole {
-            Some(WholeTry { until, missing: 0, .. }) => return until.saturating_sub(reply.copied()),
-            Some(_) => return 0,
-            // Nobody gets the replies to the primary's stream, and the admin port has bounds of its own.
-            None if session.stream.is_some() || session.is_inquiry => return usize::MAX,
-            None if how.may_wait_for_room && session.reply_room > 0 => {
-                // A buffer that grows by itself would take up to twice what is reserved.
-                reply.try_grow_to(reply.copied() + session.reply_room);
-                first_try.max(std::mem::take(&mut session.reply_room))
-            }
-            None if how.may_wait_for_room => first_try,
-            None => {
-                let least = if session.in_exec { TINY } else { SMALL };
-                self.most_for(session).saturating_sub(reply.held()).max(least)
-            }
+        if let Some(WholeTry { until, missing, .. }) = self.reply_room.whole {
+            return if missing == 0 { until.saturating_sub(reply.copied()) } else { 0 };
+        }
+        // Nobody gets the replies to the primary's stream, and the admin port has bounds of its own.
+        if session.stream.is_some() || session.is_inquiry {
+            return usize::MAX;
+        }
+        let room = if !how.may_wait_for_room {
+            self.most_for(session).saturating_sub(reply.held()).max(if session.in_exec {
+                TINY
+            } else {
+                SMALL
+            })
+        } else if session.reply_room > 0 {
+            // A buffer that grows by itself would take up to twice what is reserved.
+            reply.try_grow_to(reply.copied() + session.reply_room);
+            self.reply_room.first_try.max(std::mem::take(&mut session.reply_room))
+        } else {
+            self.reply_room.first_try
         };
         match self.hard_limit(session) {
             Some(limit) if !is_of_share(session) => room.min(limit.saturating_sub(reply.copied())),
@@ -281,53 +266,51 @@ impl Engine {
         (limit != 0 && !session.in_script).then_some(limit)
     }
 
-    /// Decides about a reply of so many `bytes`, which would come behind `reply`. Beyond all room, it may have `at_most` bytes.
+    /// Returns whether so many more `bytes` of replies reach the client's limit, and has the client closed then.
+    fn exceeds_limit(&self, session: &mut Session, reply: &Reply, bytes: usize) -> bool {
+        let limit = self.hard_limit(session).filter(|_| !is_of_share(session));
+        let exceeds = limit.is_some_and(|limit| reply.copied() + bytes >= limit);
+        if exceeds {
+            (session.has_overrun, session.close) = (true, true);
+        }
+        exceeds
+    }
+
+    /// Decides about a read whose reply has so many `bytes`, and would come behind `reply`.
     #[cold]
-    fn judge(
-        &self,
-        session: &mut Session,
-        reply: &Reply,
-        how: How,
-        (bytes, at_most): (usize, usize),
-        args: Option<Args<'_>>,
-    ) -> Verdict {
+    fn judge(&self, session: &mut Session, reply: &Reply, args: Args<'_>, how: How, bytes: usize) -> Verdict {
         if is_of_share(session) && how.may_wait_for_room {
             // The core of the client runs the command again, and decides then.
             return Verdict::Waits;
         }
-        let limit = self.hard_limit(session).filter(|_| !is_of_share(session));
-        if limit.is_some_and(|limit| reply.copied() + bytes >= limit) {
-            (session.has_overrun, session.close) = (true, true);
+        if self.exceeds_limit(session, reply, bytes)
+            || bytes > self.reply_room.most && bytes > self.longest_without_repeats(session.db, args)
+        {
             return Verdict::IsRefused;
         }
-        let most = self.reply_room.most;
-        let is_new = || {
-            let call = args.and_then(|args| self.long_call(session, args));
-            call.is_some_and(|call| session.long_replies.as_ref().is_none_or(|shown| shown.is_new(call)))
-        };
-        match how.may_wait_for_room {
-            _ if bytes > most.max(at_most) => Verdict::IsRefused,
-            true => Verdict::Waits,
-            false if session.in_exec && reply.held() >= self.most_for(session) && !is_new() => {
-                Verdict::IsRefused
-            }
-            false => Verdict::RunsAgain,
+        if how.may_wait_for_room {
+            return Verdict::Waits;
         }
+        // The replies of a script's commands go to the script.
+        if session.in_exec && !session.in_script {
+            self.note_shown_key(session, args, bytes);
+            if reply.held() + bytes > self.most_for(session) {
+                return Verdict::IsRefused;
+            }
+        }
+        Verdict::RunsAgain
     }
 
     /// Returns how long the reply of a command can be if it shows each value once.
-    #[cold]
-    fn longest_without_repeats(&self, session: &Session, args: Args<'_>, found: &Found) -> usize {
+    fn longest_without_repeats(&self, db: u16, args: Args<'_>) -> usize {
+        let Some((_, row)) = self.find(args).row else { return 0 };
         // The entries of a stream share the names of their fields, and no command repeats an entry.
-        match found.row {
-            Some((_, row)) if row.categories.has(Categories::STREAM) && row.is_single_key(args) => usize::MAX,
-            Some((_, row)) => {
-                // The patterns of SORT may name any key.
-                let reached = row.reach.map_or(0, |_| self.settings.maxmemory as usize);
-                self.memory_of_keys(session.db, row, args).saturating_mul(EXPANSION).max(reached)
-            }
-            None => 0,
+        if row.categories.has(Categories::STREAM) && row.is_single_key(args) {
+            return usize::MAX;
         }
+        // The patterns of SORT may name any key.
+        let reached = row.reach.map_or(0, |_| self.settings.maxmemory as usize);
+        self.memory_of_keys(db, row, args).saturating_mul(EXPANSION).max(reached)
     }
 
     /// Returns how many bytes the different keys of a command take.

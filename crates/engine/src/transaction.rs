@@ -50,7 +50,7 @@ impl Engine {
             let is_hopeless = is_trial && self.has_reaching_script(&transaction, session.db);
             let has_run = !is_hopeless
                 && self.run_queued(session, reply, (&transaction, is_trial), index, &mut slot, core);
-            let again = match self.end_whole_reply(session, (reply, mark), how) {
+            let again = match self.end_whole_reply(session, (reply, mark)) {
                 Some(Ok(bytes)) => Some(Outcome::Later(Box::new(Later::Room(bytes)))),
                 Some(Err(error)) => {
                     self.write_error(reply, &CommandError::exec_refused(&error));
@@ -62,7 +62,7 @@ impl Engine {
                     Some(Outcome::PlanAgain)
                 }
             };
-            session.long_replies = None;
+            session.shown_keys = None;
             if let Some(outcome) = again {
                 reply.truncate(mark);
                 (session.transaction, session.watched) = (Some(transaction), watched);
@@ -127,7 +127,7 @@ impl Engine {
             let (mark, before) = (reply.mark(), reply.held());
             let has_run = (!is_trial || self.keep_for_trial(session, queued.1, args))
                 && self.dispatch(session, reply, args, &found, how, core).is_answered();
-            if self.has_overrun(session, (reply, before), args, transaction.memory()) {
+            if self.has_overrun(session, (reply, before), args) {
                 reply.truncate(mark);
             }
             has_run

@@ -40,7 +40,7 @@ pub enum Use {
 }
 
 /// The buffer budget of a node. Any core writes any field.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Budget {
     maxmemory: AtomicI64,
     overdraft: AtomicI64,
@@ -56,24 +56,7 @@ pub struct Budget {
     /// The kinds of commands whose replies have been long.
     pub long_kinds: LongKinds,
     /// For each core, the bytes of its largest collection.
-    largest_values: [AtomicI64; u64::BITS as usize],
-}
-
-impl Default for Budget {
-    fn default() -> Budget {
-        Budget {
-            maxmemory: 0.into(),
-            overdraft: 0.into(),
-            when_full: (WhenFull::Refuses as u8).into(),
-            free: ENDLESS.into(),
-            held: Default::default(),
-            replaced: 0.into(),
-            holders: Holders::default(),
-            line: Arc::default(),
-            long_kinds: LongKinds::default(),
-            largest_values: std::array::from_fn(|_| 0.into()),
-        }
-    }
+    largest_values: [[AtomicI64; 32]; 2],
 }
 
 /// A query has asked for more memory than it may take.
@@ -84,7 +67,7 @@ impl Budget {
     /// Sets the limits, and how many bytes the keys, indexes and connections take. Small changes write nothing.
     #[inline]
     pub fn set_limits(&self, limits: Limits, lasting: i64) {
-        let free = if limits.maxmemory == 0 { ENDLESS } else { (limits.maxmemory - lasting).max(0) };
+        let free = (limits.maxmemory - lasting).max(0);
         if self.limits() != limits || (self.free.load(Relaxed) - free).abs() > limits.maxmemory / 256 {
             self.free.store(free, Relaxed);
             self.maxmemory.store(limits.maxmemory, Relaxed);
@@ -105,11 +88,11 @@ impl Budget {
     /// Returns the figures of this moment, from which all decisions follow.
     #[inline]
     pub fn balance(&self) -> Balance {
-        let (popped, replaced) = (self.held(Use::Popped), self.replaced());
+        let (limits, popped, replaced) = (self.limits(), self.held(Use::Popped), self.replaced());
         let (largest_command, largest_reply) = self.holders.largest();
         Balance {
-            limits: self.limits(),
-            free: self.free.load(Relaxed),
+            limits,
+            free: if limits.maxmemory == 0 { ENDLESS } else { self.free.load(Relaxed) },
             queries: self.held(Use::Query),
             input: self.held(Use::Input),
             replies: self.held(Use::Replies) + popped + replaced,
@@ -163,8 +146,9 @@ impl Budget {
 
     /// Sets the bytes of a core's largest collection, and returns those of the node's.
     pub fn exchange_largest_value(&self, core: u8, bytes: usize) -> usize {
-        self.largest_values[usize::from(core)].store(bytes as i64, Relaxed);
-        self.largest_values.iter().map(|bytes| bytes.load(Relaxed)).max().unwrap_or(0) as usize
+        let of_cores = self.largest_values.as_flattened();
+        of_cores[usize::from(core)].store(bytes as i64, Relaxed);
+        of_cores.iter().map(|bytes| bytes.load(Relaxed)).max().unwrap_or(0) as usize
     }
 
     #[inline]

@@ -2,7 +2,7 @@
 
 use crate::state::subscribers::{Seat, Subscriptions};
 use crate::state::tracking::{Options, Tracker};
-use crate::state::transaction::{LongReplies, Transaction, Watched};
+use crate::state::transaction::{ShownKeys, Transaction, Watched};
 use acl::{UserId, Users};
 use replication::sync::Shown;
 use resp::Protocol;
@@ -65,7 +65,7 @@ pub struct Session {
     /// Whether an unsent reply has data that its command may have removed, as that of LPOP does.
     pub has_popped: bool,
     /// What the long replies of the transaction that runs have shown, if it has any.
-    pub long_replies: Option<Box<LongReplies>>,
+    pub shown_keys: Option<Box<ShownKeys>>,
     /// The client's name (CLIENT SETNAME).
     pub name: Option<Arc<[u8]>>,
     /// The name of the client's library (CLIENT SETINFO LIB-NAME).
@@ -232,7 +232,7 @@ impl Session {
             has_overrun: false,
             reply_room: 0,
             has_popped: false,
-            long_replies: None,
+            shown_keys: None,
             name: None,
             lib_name: None,
             lib_ver: None,

@@ -8,7 +8,7 @@ use datatypes::footprint::allocated;
 use keyspace::{Key, Keyspace, Mark};
 use resp::{Args, OwnedBatch};
 use slot::Slot;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The bytes that a watched key takes beside the two copies of its name, about.
 const WATCHED_BYTES: usize = 192;
@@ -36,61 +36,13 @@ pub enum RunsAt {
     Several,
 }
 
-/// The long replies of a transaction. Those that repeat nothing may exceed the room that `maxmemory` leaves.
-#[derive(Clone, Debug)]
-pub struct LongReplies {
-    /// The hashes of their commands.
-    commands: BTreeSet<u64>,
-    /// The bytes of those that have repeated nothing, by the hash of their first key, and all together.
-    by_key: BTreeMap<u64, usize>,
-    bytes: usize,
-    /// The bytes that the keys of the core took at the first of them.
-    memory: i64,
-}
-
-/// A command with a long reply.
-#[derive(Clone, Copy, Debug)]
-pub struct LongCall {
-    /// The hash of all its arguments.
-    pub command: u64,
-    /// The hash of its first key.
-    pub key: u64,
-    /// How many bytes it takes at most to show its keys once.
-    pub most: usize,
-    /// How many bytes equal calls can show without a repetition, as those of LMOVE do.
-    pub moving: usize,
-}
-
-impl LongReplies {
-    /// A reply that shows what a command has removed is at most so many times as long as that was in memory, as a rule.
-    const OF_REMOVED: usize = 4;
-
-    /// Begins when the keys of the core take so much `memory`.
-    pub fn at(memory: i64) -> LongReplies {
-        LongReplies { commands: BTreeSet::new(), by_key: BTreeMap::new(), bytes: 0, memory }
-    }
-
-    /// Returns whether a call may show something new: the earlier ones cannot have shown all that it can show of its key.
-    pub fn is_new(&self, call: LongCall) -> bool {
-        let most = if self.commands.contains(&call.command) { call.moving } else { call.most };
-        self.by_key.get(&call.key).is_none_or(|&shown| shown < most)
-    }
-
-    /// Notes a reply of so many bytes. Returns whether it [is new](LongReplies::is_new).
-    pub fn add(&mut self, call: LongCall, bytes: usize) -> bool {
-        let is_new = self.is_new(call);
-        if is_new {
-            self.commands.insert(call.command);
-            *self.by_key.entry(call.key).or_default() += bytes;
-            self.bytes += bytes;
-        }
-        is_new
-    }
-
-    /// Returns how many bytes of the replies repeat nothing, if the keys of the core take so much `memory` by now.
-    pub fn credit(&self, memory: i64) -> usize {
-        self.bytes + LongReplies::OF_REMOVED * (self.memory - memory).max(0) as usize
-    }
+/// The keys for which a transaction has made long replies. It may show each of them once, beyond the buffer budget.
+#[derive(Clone, Debug, Default)]
+pub struct ShownKeys {
+    /// Their hashes.
+    pub keys: BTreeSet<u64>,
+    /// The bytes that it may take to show them.
+    pub bytes: usize,
 }
 
 /// The commands that a client has sent since MULTI.

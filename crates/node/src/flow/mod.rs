@@ -285,8 +285,8 @@ impl FlowControl {
         }
         let before = std::mem::replace(&mut batch.flow.counted, batch.reply.held());
         if batch.transaction.is_some() && batch.next > 0 && batch.reply.held() > SMALL {
-            let (args, queued) = (batch.commands.args(batch.next - 1), batch.commands.memory());
-            if engine.has_overrun(&mut batch.session, (&batch.reply, before), args, queued) {
+            let args = batch.commands.args(batch.next - 1);
+            if engine.has_overrun(&mut batch.session, (&batch.reply, before), args) {
                 batch.reply.truncate(Mark::default());
             }
         }

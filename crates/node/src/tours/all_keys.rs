@@ -291,7 +291,7 @@ impl Core {
             }
             (true, _) => {
                 let Running { has_all_keys, is_silent, .. } = **running;
-                (batch.transaction, batch.session.long_replies) = (None, None);
+                (batch.transaction, batch.session.shown_keys) = (None, None);
                 (batch.session.in_exec, batch.session.asking, batch.session.caching) = (false, false, false);
                 if is_silent && batch.session.reply_mode == ReplyMode::Off {
                     batch.session.reply_mode = ReplyMode::On;

@@ -27,16 +27,16 @@ pub(super) const ENDLESS: i64 = 1 << 60;
 /// What a node does at `maxmemory`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhenFull {
+    /// It refuses writes.
+    Refuses,
     /// It evicts keys.
     Evicts,
     /// It has an eviction policy, but may evict no key at present.
     HasNoVictims,
-    /// It refuses writes.
-    Refuses,
 }
 
 impl WhenFull {
-    pub(super) const ALL: [WhenFull; 3] = [WhenFull::Evicts, WhenFull::HasNoVictims, WhenFull::Refuses];
+    pub(super) const ALL: [WhenFull; 3] = [WhenFull::Refuses, WhenFull::Evicts, WhenFull::HasNoVictims];
 }
 
 /// The settings of the budget.
