@@ -137,11 +137,13 @@ impl MiniNode {
             cluster
         });
         let node = Arc::new(NodeFacts {
-            run_id: "0123456789".repeat(4),
-            pid: 42,
-            started_ms: 1_700_000_000_000 - 100_000_000,
-            tcp_port: 6379,
-            os: "Linux 6.1 x86_64".to_string(),
+            start: crate::facts::StartFacts {
+                run_id: "0123456789".repeat(4),
+                pid: 42,
+                started_ms: 1_700_000_000_000 - 100_000_000,
+                os: "Linux 6.1 x86_64".to_string(),
+                ..Default::default()
+            },
             cores: CORES,
             ..NodeFacts::default()
         });

@@ -12,8 +12,7 @@ use crate::core::{App, Owner, Sleepers, State};
 use crate::encryption::{self, Loaded, Tls};
 use crate::listening::{self, ClearPorts};
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
-use commands::core_ports::CorePorts;
-use commands::facts::{NodeFacts, PrimaryFacts, Shell};
+use commands::facts::{NodeFacts, PrimaryFacts, Shell, StartFacts};
 use config::Config;
 use cross_core::order::Order;
 use node::{Core, Message, Setup, Share};
@@ -99,7 +98,7 @@ pub fn assemble(
     let shared_settings = admin::SharedSettings::load(&config)?;
     let shared_indexes = admin::SharedIndexes::load(&config)?;
     let (config, cores) = (&Arc::new(config), bells.len());
-    let engine = if facts.uses_epoll { Engine::Epoll } else { Engine::Uring };
+    let engine = if facts.start.uses_epoll { Engine::Epoll } else { Engine::Uring };
     let unix_path = config.unixsocket().map(|path| String::from_utf8_lossy(path).into_owned());
     let lines = Arc::new(Lines::new(cores, unix_path.unwrap_or_default()));
     let (core_boxes, inboxes): (Vec<Sender<Inbound>>, Vec<Receiver<Inbound>>) =
@@ -231,41 +230,11 @@ pub fn assemble(
     Ok((ControlPlane { bus, admin: to_admin, access, failure, _executor: executor }, apps))
 }
 
-/// Returns the facts that do not change while the node runs. `cores` is the number of its data cores.
-pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> NodeFacts {
+/// Returns the facts of a node that starts now. `cores` is the number of its data cores.
+pub fn node_facts(config_file: Option<&Path>, cores: usize) -> NodeFacts {
     let (major, minor) = runtime::thread::kernel_version();
     let hex = |_| format!("{:016x}", random_u64().unwrap_or_default());
     NodeFacts {
-        starts_unable_to_save: false,
-        memory: Default::default(),
-        budget: Arc::default(),
-        scripts: Default::default(),
-        audience: Arc::default(),
-        index_status: Arc::default(),
-        definitions: Default::default(),
-        cursors: Default::default(),
-        functions: Default::default(),
-        applied: Arc::default(),
-        active_cores: Arc::default(),
-        client_cores: Arc::default(),
-        bus: Arc::default(),
-        repeats: Arc::default(),
-        last_client_id: Arc::default(),
-        command_logs: Arc::default(),
-        migrations: Arc::default(),
-        acl_log: Arc::default(),
-        change_gate: Arc::default(),
-        latency_events: Arc::default(),
-        recent_samples: Arc::default(),
-        fullness: Arc::default(),
-        hub_counters: Arc::default(),
-        health: Arc::default(),
-        stalls: Arc::default(),
-        scale: Default::default(),
-        hand_over: Arc::default(),
-        stop: Arc::default(),
-        certificates: Arc::default(),
-        debug: Arc::default(),
         shell: Shell {
             allocator_statistics: runtime::memory::statistics,
             give_memory_back: runtime::memory::give_back_all,
@@ -275,17 +244,16 @@ pub fn node_facts(config: &Config, config_file: Option<&Path>, cores: usize) -> 
             log: |text| tracing::warn!("{text}"),
             crash: || std::process::abort(),
         },
-        run_id: (0..3).map(hex).collect::<String>()[..40].to_owned(),
-        pid: std::process::id(),
-        started_ms: runtime::clock::unix_ms(),
-        tcp_port: config.port(),
-        executable: std::env::current_exe().map(|exe| exe.display().to_string()).unwrap_or_default(),
-        config_file: config_file.map(|file| file.display().to_string()).unwrap_or_default(),
-        os: format!("Linux {major}.{minor} {}", std::env::consts::ARCH),
-        uses_epoll: false,
-        io_engine_reason: "",
+        start: StartFacts {
+            run_id: (0..3).map(hex).collect::<String>()[..40].to_owned(),
+            pid: std::process::id(),
+            started_ms: runtime::clock::unix_ms(),
+            executable: std::env::current_exe().map(|exe| exe.display().to_string()).unwrap_or_default(),
+            config_file: config_file.map(|file| file.display().to_string()).unwrap_or_default(),
+            os: format!("Linux {major}.{minor} {}", std::env::consts::ARCH),
+            ..StartFacts::default()
+        },
         cores: cores as u8,
-        core_ports: CorePorts::default(),
-        supervisor: "",
+        ..NodeFacts::default()
     }
 }

@@ -78,12 +78,12 @@ fn run(
     crate::logging::configure(&config);
     limit_clients(&mut config, cores);
     config.set_usable_memory(MemoryLimits::find().usable());
-    let mut facts = node_facts(&config, config_file.as_deref(), cores);
+    let mut facts = node_facts(config_file.as_deref(), cores);
     let unwritable = data_directory::why_files_fail(&config);
-    facts.starts_unable_to_save = unwritable.is_some() && !config.save().is_empty();
+    facts.start.starts_unable_to_save = unwritable.is_some() && !config.save().is_empty();
     notes.extend(unwritable.into_iter().chain(config.warning_of_memory()));
-    (facts.uses_epoll, facts.io_engine_reason) = (io.engine == Engine::Epoll, io.reason);
-    facts.supervisor = supervisor.name();
+    (facts.start.uses_epoll, facts.start.io_engine_reason) = (io.engine == Engine::Epoll, io.reason);
+    facts.start.supervisor = supervisor.name();
     facts.core_ports = listening::core_ports(&config, facts.cores)?;
     let facts = Arc::new(facts);
     greet(&config, &facts, &notes);
@@ -173,7 +173,7 @@ fn greet(config: &Config, facts: &NodeFacts, notes: &[String]) {
     tracing::info!(
         "Ringslot version={}, bits=64, pid={}, cores={}, mode={}, port={}",
         env!("CARGO_PKG_VERSION"),
-        facts.pid,
+        facts.start.pid,
         facts.cores,
         if config.cluster_enabled() { "cluster" } else { "standalone" },
         if config.port() == 0 { config.tls_port() } else { config.port() }

@@ -72,7 +72,7 @@ fn set(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 
 /// CONFIG REWRITE
 fn rewrite(cx: &mut ControlExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
-    if cx.node.config_file.is_empty() {
+    if cx.node.start.config_file.is_empty() {
         return Err(CommandError::no_config_file());
     }
     cx.actions.push(ControlAction::RewriteConfig);
@@ -140,7 +140,8 @@ mod tests {
         let mut node = MiniNode::new(&[]);
         node.run("CONFIG REWRITE");
         assert_eq!(node.actions, []);
-        let facts = NodeFacts { config_file: "/etc/ringslot.conf".to_string(), ..NodeFacts::default() };
+        let mut facts = NodeFacts::default();
+        facts.start.config_file = "/etc/ringslot.conf".to_string();
         node.facts(0).node = Arc::new(facts);
         assert_eq!(node.run("CONFIG REWRITE"), "+OK");
         assert_eq!(node.actions, [ControlAction::RewriteConfig]);

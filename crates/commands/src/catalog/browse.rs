@@ -83,7 +83,8 @@ impl<'a> Step<'a> {
         if first > last {
             return Err(CommandError::bad_slot());
         }
-        let own = args.get(5).strip_prefix(facts.node.run_id.as_bytes()).and_then(collection::read_cursor);
+        let own =
+            args.get(5).strip_prefix(facts.node.start.run_id.as_bytes()).and_then(collection::read_cursor);
         let own = own.map(Cursor::new).filter(|cursor| cursor.slot() == Some(first));
         let filter = Filter::matching(args.get(6));
         Ok(Step { db, first, last, start: own.unwrap_or(Cursor::at_slot(first.get())), filter })
@@ -162,7 +163,9 @@ fn finish(cx: &mut Exec<'_>, args: Args<'_>, gathered: Gathered, reply: &mut Rep
     let within = stop.filter(|stop| *stop != Cursor::at_slot(next));
     reply.array(4);
     reply.integer(next.into());
-    reply.bulk(within.map_or("0".into(), |it| format!("{}{}", cx.facts.node.run_id, it.get())).as_bytes());
+    reply.bulk(
+        within.map_or("0".into(), |it| format!("{}{}", cx.facts.node.start.run_id, it.get())).as_bytes(),
+    );
     reply.array(rows.len());
     rows.iter().for_each(|(_, row)| reply.raw(row));
     let looked_at = step.first.get()..next + u16::from(within.is_some());

@@ -188,7 +188,7 @@ fn sections(cx: &Exec<'_>, wanted: &Wanted, gathered: &Gathered) -> Report {
 
 fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     let CoreFacts { node, .. } = &*cx.facts;
-    let uptime_s = cx.now.unix_ms().saturating_sub(node.started_ms) / 1000;
+    let uptime_s = cx.now.unix_ms().saturating_sub(node.start.started_ms) / 1000;
     report.section("Server");
     let (announced, mode) = (
         cx.config.announce_server(),
@@ -205,13 +205,13 @@ fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.field("redis_git_dirty", 0);
     report.field("redis_build_id", "0");
     report.field("redis_mode", mode);
-    report.field("os", &node.os);
+    report.field("os", &node.start.os);
     report.field("arch_bits", usize::BITS);
-    report.field("multiplexing_api", if node.uses_epoll { "epoll" } else { "io_uring" });
-    report.field("process_id", node.pid);
-    let supervisor = if node.supervisor.is_empty() { "no" } else { node.supervisor };
+    report.field("multiplexing_api", if node.start.uses_epoll { "epoll" } else { "io_uring" });
+    report.field("process_id", node.start.pid);
+    let supervisor = if node.start.supervisor.is_empty() { "no" } else { node.start.supervisor };
     report.field("process_supervised", supervisor);
-    report.field("run_id", &node.run_id);
+    report.field("run_id", &node.start.run_id);
     report.field("tcp_port", if cx.config.port() == 0 { cx.config.tls_port() } else { cx.config.port() });
     report.field("server_time_usec", cx.now.unix_us);
     report.field("uptime_in_seconds", uptime_s);
@@ -219,8 +219,8 @@ fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.field("hz", cx.config.hz());
     report.field("configured_hz", cx.config.hz());
     report.field("lru_clock", keyspace::AccessClock::lru(cx.now.unix_ms()).get());
-    report.field("executable", &node.executable);
-    report.field("config_file", &node.config_file);
+    report.field("executable", &node.start.executable);
+    report.field("config_file", &node.start.config_file);
     report.field("io_threads_active", 0);
     if let Some(zone) = cx.config.availability_zone() {
         report.field("availability_zone", String::from_utf8_lossy(zone).replace(char::is_control, " "));
@@ -230,7 +230,7 @@ fn server(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     }
     listeners(report, cx.config);
     report.field("ringslot_version", env!("CARGO_PKG_VERSION"));
-    report.field("io_engine_reason", node.io_engine_reason);
+    report.field("io_engine_reason", node.start.io_engine_reason);
     report.field("cores", node.cores);
     report.field("active_cores", u64::from(node.active_cores.homes(node.cores).holders().count_ones()));
     report.field("active_cores_changes", node.active_cores.changes());
@@ -769,7 +769,7 @@ fn keysizes(report: &mut Report, cx: &Exec<'_>, sizes: &Sizes) {
 fn unlisted(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     let node = &cx.facts.node;
     report.unlisted_section();
-    report.field("start_time", node.started_ms / 1000);
+    report.field("start_time", node.start.started_ms / 1000);
     report.field("databases", cx.config.usable_databases());
     report.field("slowlog_length", node.command_logs.len(LogKind::Slow, cx.config));
     report.field("promotions", node.hub_counters.promotions.get());

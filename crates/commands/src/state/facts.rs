@@ -12,6 +12,7 @@ mod replication;
 mod role;
 mod scale;
 mod shell;
+mod start;
 mod stop;
 
 pub use self::active_cores::ActiveCores;
@@ -27,6 +28,7 @@ pub use self::replication::{
 pub use self::role::Role;
 pub use self::scale::Scale;
 pub use self::shell::Shell;
+pub use self::start::StartFacts;
 pub use self::stop::StopDeadline;
 pub use crate::error::DiskFault;
 
@@ -38,73 +40,67 @@ use std::sync::Arc;
 /// The version of Redis whose behaviour this node has, as files and `-v` name it. Clients are told `announce-server`.
 pub const REDIS_VERSION: &str = "7.2.4";
 
-/// Facts that do not change while the process runs.
+/// What all threads of a node have in common: some constants, and the shared state. That state is grouped by its writers.
 #[derive(Clone, Debug, Default)]
 pub struct NodeFacts {
-    /// 40 hex digits drawn at start.
-    pub run_id: String,
-    /// Process id.
-    pub pid: u32,
-    /// When the process started, in unix milliseconds.
-    pub started_ms: u64,
-    /// TCP port listened on.
-    pub tcp_port: u16,
-    /// Path of the executable.
-    pub executable: String,
-    /// Path of the configuration file, or empty.
-    pub config_file: String,
-    /// Name and release of the operating system.
-    pub os: String,
-    /// Whether the node waits for its sockets with epoll, and not with io_uring.
-    pub uses_epoll: bool,
-    /// Whether the node is to save snapshots, and could not write to its directory at the start.
-    pub starts_unable_to_save: bool,
-    /// One word that says why it does, or does not.
-    pub io_engine_reason: &'static str,
+    /// How the process was started.
+    pub start: StartFacts,
     /// Number of data cores.
     pub cores: u8,
-    /// Which of them are active.
-    pub active_cores: Arc<ActiveCores>,
-    /// Which of them have clients.
-    pub client_cores: Arc<ClientCores>,
+    /// The ports that lead to single cores.
+    pub core_ports: CorePorts,
+    /// What commands can have the process do.
+    pub shell: Shell,
+    /// How large the windows, budgets and thresholds of background work are.
+    pub scale: Scale,
+
+    // Any core writes these.
     /// The memory in which the keys of all cores lie.
     pub memory: keyspace::NodeMemory,
     /// The memory that requests take while they are under way.
     pub budget: Arc<crate::state::budget::Budget>,
-    /// What each core has applied of the control plane's changes.
-    pub applied: Arc<Applied>,
-    /// What the cluster bus shows the cores.
-    pub bus: Arc<BusFacts>,
-    /// The ports that lead to single cores.
-    pub core_ports: CorePorts,
-    /// The changes that clients have sent to these ports.
+    /// The changes that clients have sent to the ports of cores.
     pub repeats: Arc<crate::state::repeats::Repeats>,
     /// The scripts that clients have loaded.
     pub scripts: Arc<crate::state::Scripts>,
     /// Who listens to what.
     pub audience: Arc<crate::state::subscribers::Audience>,
-    /// The libraries of functions.
-    pub functions: Arc<crate::state::functions::Functions>,
     /// How far the indexes are built, and their memory.
     pub index_status: Arc<crate::state::search::IndexStatus>,
-    /// The definitions of indexes.
-    pub definitions: Arc<crate::state::search::Definitions>,
     /// The cursors of FT.AGGREGATE.
     pub cursors: Arc<crate::state::search::Cursors>,
     /// The commands that took long, or had large requests or replies.
     pub command_logs: Arc<crate::state::command_log::CommandLogs>,
+
+    // Each core writes its own part of these.
+    /// Which cores are active. Only core 0 changes that.
+    pub active_cores: Arc<ActiveCores>,
+    /// Which cores have clients.
+    pub client_cores: Arc<ClientCores>,
+    /// What each core has applied of the control plane's changes.
+    pub applied: Arc<Applied>,
+
+    // The control plane writes these. Commands only read or reset them.
+    /// Whether clients without a password may change what the cluster shares.
+    pub change_gate: Arc<crate::state::change_gate::ChangeGate>,
+    /// The samples behind the charts of the console.
+    pub recent_samples: Arc<crate::statistics::RecentSamples>,
+    /// The certificates in force.
+    pub certificates: Arc<Certificates>,
+
+    // Both the cores and the control plane write these.
+    /// What the cluster bus shows the cores.
+    pub bus: Arc<BusFacts>,
+    /// The libraries of functions.
+    pub functions: Arc<crate::state::functions::Functions>,
+    /// The definitions of indexes.
+    pub definitions: Arc<crate::state::search::Definitions>,
     /// The atomic slot migrations, open and past.
     pub migrations: Arc<migration::Jobs>,
     /// The commands and logins that were refused.
     pub acl_log: Arc<crate::state::acl_log::AclLog>,
-    /// Whether clients without a password may change what the cluster shares.
-    pub change_gate: Arc<crate::state::change_gate::ChangeGate>,
     /// The events that took long.
     pub latency_events: Arc<crate::statistics::LatencyEvents>,
-    /// The samples behind the charts of the console.
-    pub recent_samples: Arc<crate::statistics::RecentSamples>,
-    /// How full the node has been.
-    pub fullness: Arc<Fullness>,
     /// What replication and persistence count.
     pub hub_counters: Arc<HubCounters>,
     /// The background jobs that make no progress.
@@ -115,18 +111,12 @@ pub struct NodeFacts {
     pub hand_over: Arc<crate::state::hand_over::HandOver>,
     /// Whether the node is about to stop.
     pub stop: Arc<StopDeadline>,
-    /// The certificates in force.
-    pub certificates: Arc<Certificates>,
-    /// What commands can have the process do.
-    pub shell: Shell,
-    /// What DEBUG has set for the whole node.
-    pub debug: Arc<crate::state::Switches>,
-    /// How large the windows, budgets and thresholds of background work are.
-    pub scale: Scale,
-    /// The service manager that the node notifies: `systemd` or `upstart`; empty if there is none.
-    pub supervisor: &'static str,
+    /// How full the node has been.
+    pub fullness: Arc<Fullness>,
     /// The id of the newest client.
     pub last_client_id: Arc<AtomicU64>,
+    /// What DEBUG has set for the whole node.
+    pub debug: Arc<crate::state::Switches>,
 }
 
 impl NodeFacts {

@@ -170,7 +170,7 @@ impl Core {
     pub fn new(setup: Setup, now: Now) -> Core {
         let primary = PrimaryFacts::at_start(&setup.config, setup.routing.as_deref());
         let persistence =
-            PersistenceFacts { save_failed: setup.node.starts_unable_to_save, ..Default::default() };
+            PersistenceFacts { save_failed: setup.node.start.starts_unable_to_save, ..Default::default() };
         let facts = CoreFacts {
             indexes: commands::indexing::Indexes::new(Arc::clone(&setup.node.index_status), setup.node.scale),
             node: setup.node,

@@ -105,7 +105,7 @@ fn read_cursor(text: &[u8], own: &str) -> Option<(Slot, Cursor)> {
 
 /// Returns the name of this process in cursors.
 fn fingerprint(facts: &CoreFacts) -> &str {
-    facts.node.run_id.get(..FINGERPRINT).unwrap_or(&facts.node.run_id)
+    facts.node.start.run_id.get(..FINGERPRINT).unwrap_or(&facts.node.start.run_id)
 }
 
 fn check(cx: &Exec<'_>, args: Args<'_>) -> Outcome {

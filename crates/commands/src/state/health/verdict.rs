@@ -96,7 +96,7 @@ impl Verdict {
         };
         match (of_role, trouble) {
             (Verdict::Stopping | Verdict::Loading, _) => of_role,
-            (Verdict::Serves, Some(DiskTrouble::SnapshotFails)) if facts.node.starts_unable_to_save => {
+            (Verdict::Serves, Some(DiskTrouble::SnapshotFails)) if facts.node.start.starts_unable_to_save => {
                 Verdict::Unwritable
             }
             (_, Some(trouble)) if trouble.blocks() => Verdict::Disk(trouble),

@@ -268,7 +268,7 @@ impl Admin {
                 tracing::info!("Node {from} has sent changes of {} users", changes.len());
                 shared.sharing.take_warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
                 let mut config = Config::clone(&self.config);
-                apply(changes.iter(), &mut config, self.facts.started_ms);
+                apply(changes.iter(), &mut config, self.facts.start.started_ms);
                 if self.lockdown.as_ref().is_some_and(|guard| guard.is_lockdown(&config)) {
                     config.users_mut().note_lockdown();
                 }

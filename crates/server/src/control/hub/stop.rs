@@ -62,7 +62,7 @@ impl Hub {
         let mut is_saved = false;
         // A node that has refused writes from its start has nothing to lose, and could not stop otherwise.
         let is_untouched =
-            env.node.starts_unable_to_save && storage.facts().changes_saved == env.lines.changes();
+            env.node.start.starts_unable_to_save && storage.facts().changes_saved == env.lines.changes();
         let is_needless = is_untouched && storage.facts().save_failed && !self.replication.has_primary();
         if how.save.unwrap_or(!env.config().save().is_empty() && !is_needless) && loading.has_whole_data() {
             tracing::info!("Saving the final RDB snapshot before exiting.");

@@ -99,7 +99,9 @@ impl Storage {
             loading: Rc::clone(&base.loading),
             snapshots: Rc::clone(&base.snapshots),
             replication: peers.replication.clone(),
-            saves: RefCell::new(Saves::new(unix_ms()).having_failed(base.env.node.starts_unable_to_save)),
+            saves: RefCell::new(
+                Saves::new(unix_ms()).having_failed(base.env.node.start.starts_unable_to_save),
+            ),
             aof: RefCell::new(None),
             orders: RefCell::default(),
             naming: Naming::default(),

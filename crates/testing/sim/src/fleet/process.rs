@@ -45,9 +45,9 @@ impl Process {
         let bells: Vec<Bell> = (0..config.cores()).map(|_| Bell::new().expect("one more file")).collect();
         world.on(host, || {
             lay_cluster_settings_over(&mut config)?;
-            let facts = Arc::new(NodeFacts { scale, ..node_facts(&config, None, bells.len()) });
+            let facts = Arc::new(NodeFacts { scale, ..node_facts(None, bells.len()) });
             // A simulated host shows no load. So half of the processes park and wake their cores at random, and the others keep all.
-            let parks = facts.run_id.ends_with(|digit| digit < '8');
+            let parks = facts.start.run_id.ends_with(|digit| digit < '8');
             facts.debug.choose_cores(if parks { CoreChoice::Random } else { CoreChoice::Fixed(facts.cores) });
             let (control, apps) = assemble(&Arc::new(config), None, Arc::clone(&facts), bells.clone())
                 .map_err(|error| error.to_string())?;
