@@ -331,6 +331,26 @@ fn workers_drain_a_queue_that_has_filled_the_node() {
 }
 
 #[test]
+fn a_script_or_a_transaction_that_fills_the_node_leaves_room_for_a_worker() {
+    let add = "local id = redis.call('INCR', 'id') return redis.call('HSET', 'job:' .. id, 'data', ARGV[1])";
+    for bytes in [10_000, 40_000, 60_000, 100_000] {
+        let (mut script, mut transaction, job) = (Vec::new(), Vec::new(), "j".repeat(bytes));
+        commands::write_command(&mut script, ["EVAL", add, "0", &job]);
+        let pushes = vec![vec!["RPUSH", "q", &job[..bytes / 10]]; 10];
+        let commands = [vec![vec!["MULTI"]], pushes, vec![vec!["EXEC"]]].concat();
+        commands.into_iter().for_each(|command| commands::write_command(&mut transaction, command));
+        for request in [script, transaction] {
+            let mut node = small_node(1, &["--maxmemory", "8mb"]);
+            while !node.text(0).contains("OOM") {
+                node.receive(0, &request);
+                node.play_ticks(1);
+            }
+            assert_eq!(node.ask(1, &["SET", "lock", "worker"]), "+OK\r\n", "{bytes}");
+        }
+    }
+}
+
+#[test]
 fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn() {
     let huge = "x".repeat(3 << 20);
     let [text, queue, other] = [key_of(1, "text"), key_of(1, "queue"), key_of(0, "other")];

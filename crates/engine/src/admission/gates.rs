@@ -278,7 +278,7 @@ impl Engine {
             Gate::Memory
                 if (gates.out_of_memory || gates.is_nearly_full)
                     && flags.has(Flags::DENYOOM)
-                    && self.lacks_memory(request) =>
+                    && self.lacks_memory(session, request) =>
             {
                 CommandError::OutOfMemory
             }

@@ -1,12 +1,13 @@
 //! Which commands get `OOM`. Workers have to be able to drain a queue that has filled the node.
 //!
 //! 1. A node without eviction refuses a write that would take it above `maxmemory`. The write has to leave as much free as it brings,
-//!    so that the small writes of a worker fit afterwards.
+//!    so that the small writes of a worker fit afterwards. A script or a transaction is asked once, for all that it brings.
 //! 2. A command that only moves an element to another list also runs a little above `maxmemory`.
 
-use super::Request;
+use super::{Caller, Request};
 use crate::Engine;
 use commands::table::Trait;
+use commands::Session;
 
 /// With fewer free bytes, the writes of one turn could fill the node, so each is looked at.
 const NEARLY_FULL: i64 = 16 << 20;
@@ -38,7 +39,7 @@ impl Engine {
 
     /// Returns whether a command that needs memory is refused, on a node that is full or nearly so.
     #[cold]
-    pub(super) fn lacks_memory(&self, request: &Request<'_>) -> bool {
+    pub(super) fn lacks_memory(&self, session: &Session, request: &Request<'_>) -> bool {
         let FreeMemory { bytes, own_bytes, active_cores } = self.free_memory;
         let grown = self.keyspace.own_memory() - own_bytes;
         let (free, limit) =
@@ -46,7 +47,12 @@ impl Engine {
         if request.row.has(Trait::MovesElement) && limit != 0 {
             return free < -limit / LEEWAY;
         }
-        let needed = (2 * request.args.sent_len()).min(MOST_NEEDED) as i64;
+        let of_whole = match request.caller {
+            Caller::Script(rights) => rights.argument_bytes,
+            Caller::Exec => session.queued_memory(),
+            _ => 0,
+        };
+        let needed = (2 * request.args.sent_len().max(of_whole)).min(MOST_NEEDED) as i64;
         self.gates.out_of_memory || free - self.facts.node.budget.balance().counted() < needed
     }
 }

@@ -26,6 +26,8 @@ pub struct ScriptRights {
     pub db: u16,
     /// Whether it has called a command that writes.
     pub has_written: bool,
+    /// The bytes of the keys and arguments with which the script was called.
+    pub(super) argument_bytes: usize,
 }
 
 impl ScriptRights {
@@ -35,6 +37,7 @@ impl ScriptRights {
         is_read_only: bool,
         slot: Option<Slot>,
         session: &Session,
+        args: Args<'_>,
     ) -> ScriptRights {
         ScriptRights {
             is_read_only: is_read_only || flags.is_some_and(|flags| flags.no_writes),
@@ -44,6 +47,7 @@ impl ScriptRights {
             named_slot: slot,
             db: session.db,
             has_written: false,
+            argument_bytes: args.iter().skip(2).map(<[u8]>::len).sum(),
         }
     }
 }

@@ -130,7 +130,8 @@ impl Engine {
         running.sha = sha;
         running.name.clear();
         running.name.extend_from_slice(args.get(1));
-        running.rights = ScriptRights::new(flags, is_read_only, running.slots.first().copied(), session);
+        running.rights =
+            ScriptRights::new(flags, is_read_only, running.slots.first().copied(), session, args);
         running.began = self.now;
         running.mode = mode;
         running.busy.clone_from(&core.busy);
