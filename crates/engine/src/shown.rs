@@ -47,6 +47,7 @@ impl Engine {
     pub fn note_any_shown(&self, session: &mut Session, row: &Command) {
         if self.notes_shown() && has_data(row) {
             self.note_shown(session, Shown::LATEST);
+            session.shown.has_write |= row.is_write();
         }
     }
 
@@ -94,6 +95,7 @@ impl Engine {
             None => Changed::AnySlot,
         };
         self.log_effects_in(changed, db, args);
+        session.shown.has_write |= row.is_write();
         match changed {
             Changed::Slot(_) if is_planted(Bug::ReadsUncommitted) && !row.is_write() => {
                 self.note_shown(session, 0)

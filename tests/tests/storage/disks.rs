@@ -8,7 +8,7 @@ use ringslot_tests::disk::Disk;
 use ringslot_tests::namespaces::with_own_mounts;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{follow, info, wait_in_sync};
-use ringslot_tests::reply::Value;
+use ringslot_tests::reply::{encode, Value};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
 use rustix::process::{getrlimit, prlimit, Pid, Resource, Rlimit};
@@ -147,6 +147,28 @@ fn what_was_accepted_before_the_disk_was_full_survives_a_crash() {
         let stopped = server.crash();
         disk.free();
         assert_has(&stopped.start_again(), accepted);
+    });
+}
+
+#[test]
+#[ignore = "needs namespaces: make test-all"]
+fn a_write_that_has_met_a_full_disk_is_not_acknowledged_behind_a_command_that_waits() {
+    with_own_mounts(|| {
+        let disk = Disk::mount(8);
+        disk.occupy(6 * MIB);
+        let server = disk.setup().with("appendonly", "yes").with("appendfsync", "always").start();
+        let mut writer = server.client();
+        let write = encode(&["SET", "key", &"x".repeat(3 * MIB)]);
+        writer.send_raw(&[write, encode(&["WAIT", "1", "0"])].concat()).unwrap();
+        let mut operator = server.client();
+        server.await_log("free some space");
+        assert_eq!(await_refusal(&mut operator), JOURNAL_REFUSAL);
+        // A read of the key is answered once the node has given up on the disk.
+        wait::until(PATIENCE, || server.client().try_call(&["STRLEN", "key"]).ok()).expect("reads are served");
+        for line in operator.call(&["CLIENT", "LIST"]).text().lines() {
+            operator.call(&["CLIENT", "UNBLOCK", &line[3..line.find(' ').unwrap()]]);
+        }
+        assert!(matches!(writer.try_read(), Err(ClientError::Closed(_) | ClientError::Io(_))));
     });
 }
 

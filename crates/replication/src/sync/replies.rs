@@ -25,6 +25,8 @@ pub struct Shown {
     pub number: u64,
     /// Whether they tell the present state of keys. A push only tells what has happened.
     has_data: bool,
+    /// Whether they acknowledge a write.
+    pub has_write: bool,
 }
 
 impl Shown {
@@ -34,7 +36,7 @@ impl Shown {
     /// Returns what a command shows that has looked at keys whose last change has this number.
     #[inline]
     pub fn data(period: u32, number: u64) -> Shown {
-        Shown { first: period, last: period, number, has_data: true }
+        Shown { first: period, last: period, number, has_data: true, has_write: false }
     }
 
     /// Returns what a push or a publication shows: that all earlier changes have happened.
@@ -58,6 +60,7 @@ impl Shown {
     #[inline]
     pub fn add(&mut self, other: Shown) {
         self.number = self.number.max(other.number);
+        self.has_write |= other.has_write;
         if !other.needs_sync_commit() {
             return;
         }

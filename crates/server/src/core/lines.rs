@@ -139,8 +139,9 @@ impl Lines {
     pub fn set_commit(&self, commit: Commit) -> impl Iterator<Item = usize> + '_ {
         // The number has to come first: a core that finds that replies wait must not find an old one.
         self.committed.store(commit.number, Ordering::SeqCst);
-        self.replies_wait.store(commit.replies_wait, Ordering::SeqCst);
+        // A core that finds that replies do not wait any more has to find out why.
         self.is_given_up.store(commit.is_given_up, Ordering::SeqCst);
+        self.replies_wait.store(commit.replies_wait, Ordering::SeqCst);
         let is_for_all = !commit.replies_wait || commit.is_given_up;
         self.await_commit.take(move |core| {
             is_for_all || self.lines[core].awaited_commit.load(Ordering::SeqCst) <= commit.number

@@ -72,7 +72,7 @@ impl App {
                     let number = if knows_shown { replies.shown.number.min(last) } else { last };
                     self.pass_on(io, replies, number)
                 }
-                None => self.send_now(io, replies),
+                None => self.send_unless_lost(io, replies),
             }
         }
         if !self.state.unconfirmed.is_empty() {
@@ -90,6 +90,17 @@ impl App {
     pub(super) fn pass_on(&mut self, io: &mut dyn Io, replies: Replies, number: u64) {
         match self.lines.replies_wait() && self.lines.committed() < number {
             true => self.hold_for_aof(number, replies),
+            false => self.send_unless_lost(io, replies),
+        }
+    }
+
+    /// Sends replies that need not wait. After the disk has failed, none waits any more. But the reply to a write from before that may
+    /// be late, as behind WAITAOF or behind unread replies, and is given up like those that were held.
+    #[inline]
+    fn send_unless_lost(&mut self, io: &mut dyn Io, replies: Replies) {
+        let is_uncommitted = || self.lines.committed() < replies.shown.number.min(self.order.now());
+        match replies.shown.has_write && self.lines.is_given_up() && is_uncommitted() {
+            true => self.core.handle_closed(replies.conn),
             false => self.send_now(io, replies),
         }
     }
