@@ -419,22 +419,29 @@ impl Fleet {
 
     /// Joins all nodes to one cluster.
     fn form(&mut self) -> Result<(), String> {
+        self.introduce(self.hosts.len())?;
+        for replica in PRIMARIES..self.hosts.len() {
+            let primary = self.hosts[replica - PRIMARIES].name.clone();
+            self.expect_ok(replica, &["CLUSTER", "REPLICATE", &primary])?;
+        }
+        self.wait_until_healthy()
+    }
+
+    /// Gives the primaries their slots, and lets so many of the first hosts meet.
+    fn introduce(&mut self, hosts: usize) -> Result<(), String> {
         for primary in 0..PRIMARIES {
             let (first, last) = (primary * 16384 / PRIMARIES, (primary + 1) * 16384 / PRIMARIES - 1);
             let range = [first.to_string(), last.to_string()];
             self.expect_ok(primary, &["CLUSTER", "ADDSLOTSRANGE", &range[0], &range[1]])?;
             self.expect_ok(primary, &["CLUSTER", "SET-CONFIG-EPOCH", &(primary + 1).to_string()])?;
         }
-        let first = self.hosts[0].id.ip().to_string();
-        for host in 1..self.hosts.len() {
-            self.expect_ok(host, &["CLUSTER", "MEET", &first, &host::PORT.to_string()])?;
-        }
-        self.pass(10 * SECOND_US)?;
-        for replica in PRIMARIES..self.hosts.len() {
-            let primary = self.hosts[replica - PRIMARIES].name.clone();
-            self.expect_ok(replica, &["CLUSTER", "REPLICATE", &primary])?;
-        }
-        self.wait_until_healthy()
+        (1..hosts).try_for_each(|host| self.meet(host, 0))?;
+        self.pass(10 * SECOND_US)
+    }
+
+    fn meet(&mut self, host: usize, other: usize) -> Result<(), String> {
+        let ip = self.hosts[other].id.ip().to_string();
+        self.expect_ok(host, &["CLUSTER", "MEET", &ip, &host::PORT.to_string()])
     }
 
     fn random(&self, bound: u64) -> u64 {

@@ -126,26 +126,33 @@ pub fn run_standstill(seed: u64) -> Result<Summary, Failure> {
     })
 }
 
-/// Stops the control plane of a primary as soon as its only replica has its data, which may be before its next tick. Checks that
-/// it acknowledges no write once it is replaced.
+/// Stops the control plane of a primary as soon as the first replica of its cluster has its data, which may be before its next tick.
+/// Checks that it acknowledges no write once it is replaced.
 pub fn run_early_standstill(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::cluster(seed);
-    fleet.settings.others = &[("cluster-allow-replica-migration", "no")];
+    fleet.hosts.truncate(PRIMARIES + 1);
     fleet.run_scenario(|fleet| {
         fleet.start_all();
-        fleet.form()?;
+        fleet.introduce(PRIMARIES)?;
         let key = keys().next().expect("there are keys");
         let write = ["SET", &key, "1"];
-        fleet.expect_ok(PRIMARIES, &["CLUSTER", "REPLICATE", &fleet.hosts[1].name.clone()])?;
-        fleet.run_for(3 * SECOND_US + fleet.random(SECOND_US))?;
         fleet.expect_ok(0, &write)?;
         let (mut writer, mut operator) = (fleet.connect_to(0)?, fleet.connect_to(PRIMARIES)?);
-        operator.send(&["CLUSTER", "REPLICATE", &fleet.hosts[0].name]);
+        fleet.meet(PRIMARIES, 0)?;
+        let replicate = ["CLUSTER", "REPLICATE", &fleet.hosts[0].name.clone()];
+        loop {
+            operator.send(&replicate);
+            if !matches!(fleet.await_answer(&mut operator, PRIMARIES, &replicate)?, Answer::Error(_)) {
+                break;
+            }
+            fleet.run_for(1_000)?;
+        }
         let end_us = fleet.world.now_us() + 5 * SECOND_US;
         while fleet.hosts[PRIMARIES].string(&key).is_empty() && fleet.world.now_us() < end_us {
             fleet.step(end_us)?;
         }
         fleet.world.set_paused(fleet.hosts[0].id, true);
+        (1..PRIMARIES).try_for_each(|voter| fleet.meet(PRIMARIES, voter))?;
         fleet.run_for(6 * NODE_TIMEOUT_MS * 1_000)?;
         fleet.expect_ok(PRIMARIES, &write)?;
         fleet.expect_refusal_after_standstill(&mut writer, &write)
