@@ -1,7 +1,7 @@
 //! The buffer budget: who waits for memory, who is closed, and what it costs the keys.
 
 use crate::harness::{brief, key_of, Node};
-use commands::budget::{Budget, Buffers, Claim, Holding, Overdrawn, Use};
+use commands::budget::{Balance, Budget, Buffers, Claim, Holding, Overdrawn, Use};
 use node::{ConnId, Output};
 use std::sync::Arc;
 
@@ -34,25 +34,22 @@ fn budget(node: &Node) -> Arc<Budget> {
     Arc::clone(&node.cores[0].facts().node.budget)
 }
 
-/// Takes so much that large replies have this `room`, as two slow readers would that cannot be closed.
-fn leave_room(node: &Node, room: i64) -> [Holding; 2] {
-    let replies = (budget(node).balance().room_for_replies() - room) as usize;
-    // The larger of the two does not count.
-    [(); 2].map(|()| {
-        let mut holding = Holding::default();
-        holding.hold(&budget(node), Buffers { replies, ..Buffers::default() });
-        holding
-    })
+/// Takes so much that `room_of` is this `room`, as slow readers of 4 MB each would that cannot be closed.
+fn leave_room(node: &Node, room_of: fn(&Balance) -> i64, room: i64) -> (Holding, Claim) {
+    let (mut largest, mut others) = (Holding::default(), Claim::default());
+    largest.hold(&budget(node), Buffers { replies: 4 << 20, ..Buffers::default() });
+    others.hold(&budget(node), Use::Replies, (room_of(&budget(node).balance()) - room) as usize);
+    (largest, others)
 }
 
-/// Leaves nothing to large replies. Medium ones still fit.
-fn overdraw(node: &Node) -> [Holding; 2] {
-    leave_room(node, -12 << 20)
+/// Leaves nothing to large replies. Far smaller ones still fit.
+fn overdraw(node: &Node) -> (Holding, Claim) {
+    leave_room(node, Balance::room_for_replies, -12 << 20)
 }
 
 /// Leaves nothing to any long reply.
-fn take_all_room(node: &Node) -> [Holding; 2] {
-    leave_room(node, -17 << 20)
+fn take_all_room(node: &Node) -> (Holding, Claim) {
+    leave_room(node, Balance::room_for_smaller, -1 << 20)
 }
 
 /// Plays so many ticks, each a tenth of a second after the last.
@@ -278,6 +275,64 @@ fn a_client_that_stands_still_is_closed_only_when_nothing_else_ends_a_wait() {
     assert!(!is_closed(&node, waiter) && !is_closed(&node, 1), "nobody waits for their memory");
 }
 
+/// Returns a full cache of 256 MB. Its keys with a TTL may be evicted, and a list of 10 MB has none.
+fn cache_with_list() -> Node {
+    let mut node = small_node(1, &["--maxmemory", "256mb", "--maxmemory-policy", "volatile-lru"]);
+    (0..10).for_each(|_| drop(node.ask(0, &["RPUSH", "long", &"x".repeat(1 << 20)])));
+    for key in 0..300 {
+        node.ask(0, &["SET", &key.to_string(), &"x".repeat(1 << 20), "EX", "9999"]);
+    }
+    node
+}
+
+#[test]
+fn slow_readers_cost_a_cache_its_share_and_more_only_when_the_wait_stands_still() {
+    let mut node = cache_with_list();
+    let (before, holders) = (keys(&node), crowd(&mut node, &["LRANGE", "long", "0", "-1"]));
+    let waiters: Vec<u8> = (0..3).map(|_| node.connect(0)).collect();
+    waiters.iter().for_each(|&client| drop(node.ask(client, &["LRANGE", "long", "0", "-1"])));
+    assert!(node.ask(1, &["LRANGE", "long", "0", "1"]).len() > 2 << 20, "a far smaller read does not wait");
+    pass_ticks(&mut node, 60);
+    assert!(before - keys(&node) < 20 && budget(&node).line.first() != u64::MAX);
+    pass_ticks(&mut node, 1_000);
+    assert!((30..=66).contains(&(before - keys(&node))) && budget(&node).line.first() == u64::MAX);
+    assert!(!holders.iter().any(|it| is_closed(&node, *it)));
+}
+
+#[test]
+fn subscribers_that_pause_cost_a_cache_keys_before_they_are_closed() {
+    let (mut node, message) = (cache_with_list(), "m".repeat(1 << 20));
+    let subscribers: Vec<u8> = (0..5).map(|_| node.connect(0)).collect();
+    subscribers.iter().for_each(|&client| drop(node.ask(client, &["SUBSCRIBE", &client.to_string()])));
+    node.reads = false;
+    for channel in subscribers.iter().cycle().take(5 * 24) {
+        node.ask(0, &["PUBLISH", &channel.to_string(), &message]);
+        node.play(0, |core| core.handle_sent(ConnId(0), None));
+    }
+    pass_ticks(&mut node, 50);
+    assert!(!subscribers.iter().any(|it| is_closed(&node, (*it).into())));
+}
+
+#[test]
+fn clients_that_give_up_their_wait_for_memory_keep_no_new_ones_out() {
+    let (mut node, [a, _]) = with_lists(1, &[]);
+    let (_others, before) = (take_all_room(&node), node.cores[0].connections());
+    node.turn(0, |core| {
+        for conn in (1_000..1_300).map(ConnId) {
+            core.handle_accepted(conn, "test:1".into(), "test:1".into(), true, None);
+            core.handle_received(conn, format!("LRANGE {a} 0 -1\r\n").as_bytes());
+        }
+    });
+    run(&mut node);
+    node.turn(0, |core| {
+        (1_000..1_150).for_each(|conn| core.handle_closed(ConnId(conn)));
+        (1_150..1_300).for_each(|conn| core.handle_half_closed(ConnId(conn)));
+    });
+    pass_ticks(&mut node, 12);
+    assert!(node.outputs.iter().any(|output| matches!(output, Output::ResumeAccept)));
+    assert_eq!((node.cores[0].connections(), budget(&node).line.first()), (before, u64::MAX));
+}
+
 #[test]
 fn popped_data_has_a_minute() {
     let (mut node, _) = with_lists(1, &[]);
@@ -381,7 +436,7 @@ fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn()
         send(&mut node, 1, "MULTI\r\nSET k v\r\nGET k\r\nEXEC\r\n");
         assert!(node.text(1).ends_with("+OK\r\n$1\r\nv\r\n"));
         send(&mut node, 1, &format!("LRANGE {a} 0 -1\r\n"));
-        assert!(node.replies(1).len() > LIST, "a medium read goes on");
+        assert!(node.replies(1).len() > LIST, "a far smaller read goes on");
         send(&mut node, 1, &format!("BLPOP {other} {} 0.1\r\n", key_of(1, "none")));
         node.pass_ms(200);
         run(&mut node);
@@ -470,7 +525,7 @@ fn a_slow_reader_gets_no_copy_of_its_backlog_when_a_send_ends_beside_a_new_push(
 fn a_client_that_writes_before_it_reads_gets_room_for_its_commands() {
     let (mut node, _) = with_lists(1, &[]);
     node.ask(0, &["SET", "page", &"x".repeat(10_000)]);
-    let others = leave_room(&node, 10 << 20);
+    let others = leave_room(&node, Balance::room_for_replies, 10 << 20);
     node.reads = false;
     let piece = "GET page\r\n".repeat(10_000);
     for _ in 0..20 {
@@ -653,7 +708,7 @@ fn a_pipeline_that_is_never_read_ends_at_the_hard_limit() {
 }
 
 #[test]
-fn a_medium_read_does_not_wait_behind_many_large_ones() {
+fn a_far_smaller_read_does_not_wait_behind_many_large_ones() {
     let (mut node, [a, b]) = with_lists(1, &[]);
     node.ask(0, &["RPUSH", &b, &"x".repeat(4 << 20)]);
     let others = take_all_room(&node);

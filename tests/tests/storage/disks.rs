@@ -164,7 +164,8 @@ fn a_write_that_has_met_a_full_disk_is_not_acknowledged_behind_a_command_that_wa
         server.await_log("free some space");
         assert_eq!(await_refusal(&mut operator), JOURNAL_REFUSAL);
         // A read of the key is answered once the node has given up on the disk.
-        wait::until(PATIENCE, || server.client().try_call(&["STRLEN", "key"]).ok()).expect("reads are served");
+        wait::until(PATIENCE, || server.client().try_call(&["STRLEN", "key"]).ok())
+            .expect("reads are served");
         for line in operator.call(&["CLIENT", "LIST"]).text().lines() {
             operator.call(&["CLIENT", "UNBLOCK", &line[3..line.find(' ').unwrap()]]);
         }

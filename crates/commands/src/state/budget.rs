@@ -10,7 +10,7 @@ mod holders;
 mod line;
 mod long_kinds;
 
-pub use balance::{Balance, Limits, Overdrawn, WhenFull, LITTLE, MEDIUM, SMALL};
+pub use balance::{Balance, Limits, Overdrawn, WhenFull, LITTLE, SMALL};
 pub use holders::{Buffers, Holding};
 pub use line::{Line, Ticket};
 pub use long_kinds::LongKinds;
@@ -89,7 +89,7 @@ impl Budget {
     #[inline]
     pub fn balance(&self) -> Balance {
         let (limits, popped, replaced) = (self.limits(), self.held(Use::Popped), self.replaced());
-        let (largest_command, largest_reply) = self.holders.largest();
+        let [largest_command, largest_reply, largest_holder] = self.holders.largest();
         Balance {
             limits,
             free: if limits.maxmemory == 0 { ENDLESS } else { self.free.load(Relaxed) },
@@ -99,6 +99,8 @@ impl Budget {
             popped,
             largest_command,
             largest_reply,
+            largest_holder,
+            is_overdue: self.line.is_overdue(),
         }
     }
 

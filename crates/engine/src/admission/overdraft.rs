@@ -8,7 +8,7 @@
 use super::{Caller, KeysAre, Request};
 use crate::long_replies::is_long_part;
 use crate::Engine;
-use commands::budget::{Overdrawn, MEDIUM};
+use commands::budget::Overdrawn;
 use commands::{Command, Run, RunsAt, Session};
 use resp::{Args, Mark, Reply};
 
@@ -41,11 +41,11 @@ impl Engine {
         if is_long && is_sent && self.may_overdraw(row, session.in_exec && !self.reply_room.is_trying_whole())
         {
             let kind = self.kind_of(row, args);
-            node.budget.long_kinds.add(kind);
+            node.budget.long_kinds.add(kind, bytes);
             if row.reach.is_some()
                 || row.can_repeat() && bytes / 2 > self.memory_of_keys(session.db, row, args)
             {
-                node.budget.long_kinds.add(beyond_keys(kind));
+                node.budget.long_kinds.add(beyond_keys(kind), bytes);
             }
         }
     }
@@ -62,9 +62,9 @@ impl Engine {
             (Caller::Client, _) => false,
             _ => return false,
         };
-        let is_known = |kind| self.facts.node.budget.long_kinds.has(kind);
+        let longest = |kind| self.facts.node.budget.long_kinds.longest(kind);
         let is_suspect = |row: &Command, args: Args<'_>| {
-            self.may_overdraw(row, at_once) && is_known(self.kind_of(row, args))
+            self.may_overdraw(row, at_once) && longest(self.kind_of(row, args)) > 0
         };
         let mut has_suspect = false;
         request.for_each_command(session, |_, row, args| has_suspect |= is_suspect(row, args));
@@ -73,19 +73,19 @@ impl Engine {
         }
         let mut bytes = 0_usize;
         request.for_each_command(session, |db, row, args| {
-            let may_be_long = is_suspect(row, args);
+            let (kind, may_be_long) = (self.kind_of(row, args), is_suspect(row, args));
             // All keys of a transaction count: one command may show what an earlier one makes of other keys.
             bytes = bytes.saturating_add(match (row.run, request.keys) {
-                _ if may_be_long && is_known(beyond_keys(self.kind_of(row, args))) => usize::MAX,
+                _ if may_be_long && longest(beyond_keys(kind)) > 0 => longest(kind),
                 (Run::Keys(_), KeysAre::Here) => self.memory_of_keys(db, row, args),
                 // The gates are asked again when the keys are there.
                 (Run::Keys(_), KeysAre::OnOtherCore | KeysAre::Locked) => 0,
-                _ if may_be_long => usize::MAX,
+                _ if may_be_long => longest(kind),
                 _ => 0,
             });
         });
-        let is_large = bytes > self.facts.node.scale.of(MEDIUM);
-        is_large || self.gates.overdrawn == Overdrawn::Medium && bytes > self.reply_room.short()
+        let is_large = || bytes > self.facts.node.budget.balance().far_smaller();
+        bytes > self.reply_room.short() && (self.gates.overdrawn == Overdrawn::All || is_large())
     }
 
     /// Returns the hash of a command's script or function, or else of its name.

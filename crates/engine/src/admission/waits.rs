@@ -73,7 +73,7 @@ impl Gates {
             self.indexes >= IndexGate::Documents,
             self.indexes == IndexGate::Memory,
             self.overdrawn >= Overdrawn::Large,
-            self.overdrawn == Overdrawn::Medium,
+            self.overdrawn == Overdrawn::All,
             matches!(self.loading, Loading::Since(_)),
             self.loading == Loading::Over,
             self.sync == SyncGate::Pause,

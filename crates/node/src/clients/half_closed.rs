@@ -4,7 +4,7 @@
 //!     end of what the client sends --> all that was received runs --> all replies leave --> the connection is closed
 //!         |-- a command waits for a key or for replicas: closed as soon as the replies before it are out
 //!         |-- a command is paused, or a blocking pop is held for long (`presence.rs`): closed, and the rest does not run
-//!         |-- a gate has been shut for a second, and such clients keep new ones out: closed, and the rest does not run
+//!         |-- a gate has been shut or memory has lacked for a second, and such clients keep new ones out: closed, and the rest does not run
 //!         |-- its replies wait for the disk, and the node is short of places: the shell closes it
 //!         '-- the client takes no replies for ten seconds (`crate::flow`), or is above a limit: closed
 //! ```
@@ -20,6 +20,7 @@ use crate::outbox::Outbox;
 use crate::output::Output;
 use crate::replication::hand_over::{end_of_wait, is_blocked};
 use crate::waits::{Parked, Queue};
+use crate::TICK_MS;
 use cluster::LogLevel;
 use engine::Engine;
 use std::collections::VecDeque;
@@ -126,9 +127,30 @@ pub(crate) fn take_abandoned(
         !batch.has_begun() && batch.origin == origin && closed.binary_search(&batch.conn).is_ok()
     };
     let abandoned = parked.take_if(Queue::Gate, is_abandoned);
-    if let count @ 1.. = abandoned.len() {
-        let text = format!("Dropping the waiting commands of {count} closed clients, to let new clients in");
+    log_dropped(abandoned.len(), outbox);
+    abandoned
+}
+
+/// Returns those of these clients of this core whose reads have waited for as long for memory.
+pub(crate) fn abandoned_reads(
+    closed: &[ConnId],
+    connections: &Connections,
+    now_us: u64,
+    outbox: &mut Outbox,
+) -> Vec<ConnId> {
+    let is_stuck = |it: &Connection| {
+        let waits = matches!(&it.whereabouts, Whereabouts::Deferred(deferred) if deferred.needs > 0);
+        waits && now_us.abs_diff(it.last_us) >= u64::from(GATE_TICKS) * TICK_MS * 1000
+    };
+    let stuck: Vec<_> = closed.iter().copied().filter(|conn| is_stuck(&connections[conn])).collect();
+    log_dropped(stuck.len(), outbox);
+    stuck
+}
+
+fn log_dropped(clients: usize, outbox: &mut Outbox) {
+    if clients > 0 {
+        let text =
+            format!("Dropping the waiting commands of {clients} closed clients, to let new clients in");
         outbox.log(LogLevel::Warning, text);
     }
-    abandoned
 }

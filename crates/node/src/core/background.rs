@@ -104,7 +104,7 @@ impl Core {
         self.flow.handle_tick(
             &mut self.connections,
             &mut self.engine,
-            waits_at_gate,
+            waits_at_gate.then_some(self.parked.gate_ticks),
             &mut self.outbox.outputs,
         );
         // Core 0 never parks, and will need its buffers again.

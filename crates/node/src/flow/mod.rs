@@ -35,6 +35,9 @@ const REPLIES_MOST: usize = 1 << 30;
 /// Rule 3: the ticks without progress after which the holders of the largest replies are closed, and those for all others.
 const PATIENCE: u32 = 100;
 const LONG_PATIENCE: u32 = 600;
+/// When the wait for memory has stood still for so many ticks, a cache evicts more keys for replies. That is longer than the usual pause
+/// of a client, and shorter than [`PATIENCE`].
+const OVERDUE_TICKS: u32 = 70;
 /// For so many ticks the budget still counts as tight when it is not any more.
 const TIGHT_TICKS: u8 = 10;
 /// How many bytes of values the commands of one client may show at once without a way to wait for memory.
@@ -138,6 +141,8 @@ pub struct FlowControl {
     look_at_ms: Option<u64>,
     /// The clients that wait for memory, by their tickets, each with the bytes that it needs. Some may have gone.
     line: BTreeMap<u64, (ConnId, usize)>,
+    /// The first ticket of the node at the last tick, and for how many ticks it has been that.
+    first: (u64, u32),
     /// For how many more ticks the budget counts as tight, and whether the shell knows that it is.
     tight_ticks: u8,
     has_told_tight: bool,
@@ -247,9 +252,8 @@ impl FlowControl {
         if deferred.needs > 0 {
             let budget = &engine.facts().node.budget;
             let number = connection.flow.ticket.get_or_insert_with(|| budget.line.join()).number();
-            let is_first = number == budget.line.first();
-            let longest = if is_first { budget.balance().longest_reply_of_first() } else { 0 };
-            if deferred.needs > longest.max(engine.reply_room().first_try()) {
+            let is_let_in = number == budget.line.first() && budget.balance().lets_first_go(deferred.needs);
+            if !is_let_in && deferred.needs > engine.reply_room().first_try() {
                 self.line.insert(number, (connection.id, deferred.needs));
                 return Verdict::Wait;
             }
@@ -266,11 +270,9 @@ impl FlowControl {
     /// Takes the next client out of the line for which there is memory, if its ticket is `from` or a later one.
     pub fn next_served(&mut self, from: &mut u64, engine: &Engine) -> Option<ConnId> {
         let budget = &engine.facts().node.budget;
-        let first = budget.line.first();
-        let (of_first, of_others) =
-            (budget.balance().longest_reply_of_first(), engine.reply_room().first_try());
-        let (&number, &(conn, _)) = self.line.range(*from..).find(|(&number, (_, needs))| {
-            number < first || *needs <= of_others || number == first && *needs <= of_first
+        let (first, of_others) = (budget.line.first(), engine.reply_room().first_try());
+        let (&number, &(conn, _)) = self.line.range(*from..).find(|(&number, &(_, needs))| {
+            number < first || needs <= of_others || number == first && budget.balance().lets_first_go(needs)
         })?;
         self.line.remove(&number);
         *from = number + 1;
@@ -428,26 +430,31 @@ impl FlowControl {
         self.largest_value = engine.facts().node.budget.exchange_largest_value(core, bytes);
     }
 
-    /// A tick. `waits_at_gate` says whether a pop or a script of this core waits for memory.
+    /// A tick. If a pop or a script of this core waits for memory, `gate_ticks` says for how long that gate has been shut.
     pub fn handle_tick(
         &mut self,
         connections: &mut Connections,
         engine: &mut Engine,
-        waits_at_gate: bool,
+        gate_ticks: Option<u32>,
         outputs: &mut VecDeque<Output>,
     ) {
         self.tight_ticks = self.tight_ticks.saturating_sub(1);
         self.review(engine);
         let budget = &engine.facts().node.budget;
         budget.handle_tick();
+        let first = budget.line.first();
+        self.first = (first, if first == self.first.0 { self.first.1.saturating_add(1) } else { 0 });
+        let still_ticks = gate_ticks.max((!self.line.is_empty()).then_some(self.first.1));
+        budget.line.handle_tick(
+            engine.keyspace.setup().core,
+            still_ticks.is_some(),
+            still_ticks >= Some(OVERDUE_TICKS),
+        );
         if !self.is_tight() {
             return budget.long_kinds.clear();
         }
-        if waits_at_gate || !self.line.is_empty() {
-            budget.line.note_awaited(engine.now().unix_ms());
-        }
         for connection in connections.values_mut() {
-            // Medium holders are ranked only while the budget is tight.
+            // Smaller holders are ranked only while the budget is tight.
             let buffers = connection.buffers();
             connection.flow.holding.hold(budget, buffers);
             let is_up_to_client = connection.in_flight > 0 || connection.is_ready() && !connection.runnable;
@@ -463,8 +470,8 @@ fn patience(connection: &Connection, engine: &Engine) -> Option<u32> {
     let (budget, buffers) = (&engine.facts().node.budget, connection.flow.holding.buffers()?);
     let shared = if budget.has_many_replaced() { buffers.shared } else { 0 };
     let (balance, replies) = (budget.balance(), buffers.replies + buffers.messages + shared);
-    let is_awaited = replies > LITTLE && budget.line.is_awaited(engine.now().unix_ms());
-    match is_awaited && !buffers.has_popped && replies as i64 >= balance.largest_reply / 8 {
+    let is_awaited = replies > LITTLE && budget.line.is_awaited();
+    match is_awaited && !buffers.has_popped && replies as i64 >= balance.largest_holder / 8 {
         true => Some(PATIENCE),
         false => {
             (is_awaited || balance.is_exceeded() && buffers.input + replies > LITTLE).then_some(LONG_PATIENCE)

@@ -1,23 +1,24 @@
 //! The rule of the buffer budget, as a function of the node's figures.
 //!
 //! ```text
-//!     | keys | free memory, or what a cache evicts | half of the overdraft | a quarter | a quarter |
-//!                                            large replies wait here --^           ^           ^-- the hard limit
-//!                                                  medium replies wait here -------'
+//!     | keys | free memory, or the share | half of the overdraft | what else a cache evicts | a quarter | a quarter |
+//!                                     large replies wait here --^           all long replies wait here --^           ^-- the hard limit
 //! ```
 //!
 //! 1. Buffers use the memory that the keys leave free, and an *overdraft* on top of `maxmemory`.
-//! 2. Beyond half of the overdraft, a cache evicts keys for them: for replies up to its *share*, and with input up to a quarter of
-//!    `maxmemory`, or until the hard limit is half of it. Without eviction, input and popped data count for `maxmemory` like keys.
-//! 3. Input never waits. Replies wait only for memory that other replies give back, so that each wait can end.
-//! 4. The largest command and the largest reply do not count for any limit, so a value of any size gets through.
+//! 2. Beyond half of the overdraft, a cache evicts keys for them, up to a quarter of `maxmemory` or until the hard limit is half of it.
+//!    Without eviction, input and popped data count for `maxmemory` like keys.
+//! 3. Input never waits. Large replies wait when replies have cost a cache its *share*. Those go on that are far smaller than what
+//!    fills the budget, and all do when the wait has stood still for long.
+//! 4. Replies wait only for memory that other replies give back, so that each wait can end.
+//! 5. The largest command and the largest reply do not count for any limit, so a value of any size gets through.
 
 /// Buffers and replies up to this size have no claim and never wait, bytes.
 pub const SMALL: usize = 32 << 10;
 /// A client that holds no more is never closed for the budget, bytes.
 pub const LITTLE: usize = 64 << 10;
-/// Replies up to this size go on for longer than larger ones, bytes.
-pub const MEDIUM: usize = 1 << 20;
+/// Rule 3: a reply is far smaller if the largest holder has so many times as much.
+const FAR_SMALLER: i64 = 4;
 /// The share is one of so many parts of `maxmemory`. A small limit has twice that, up to so many bytes.
 const SHARE: i64 = 16;
 const SMALL_SHARE_BYTES: i64 = 8 << 20;
@@ -56,10 +57,10 @@ pub enum Overdrawn {
     /// None waits.
     #[default]
     No,
-    /// Those wait whose replies may be larger than [`MEDIUM`].
+    /// Those wait whose replies may be larger than [`Balance::far_smaller`].
     Large,
     /// Those wait whose replies may be larger than [`SMALL`].
-    Medium,
+    All,
 }
 
 /// The figures of the budget at one moment, in bytes.
@@ -74,8 +75,11 @@ pub struct Balance {
     pub(super) replies: i64,
     pub(super) popped: i64,
     pub(super) largest_command: i64,
-    /// The largest reply, or 0 if every client holds little.
-    pub largest_reply: i64,
+    pub(super) largest_reply: i64,
+    /// The most replies and messages that one client holds, or 0 if every client holds little.
+    pub largest_holder: i64,
+    /// Whether the wait for memory has stood still for long.
+    pub(super) is_overdue: bool,
 }
 
 impl Balance {
@@ -123,7 +127,23 @@ impl Balance {
     /// Returns how many more bytes large replies may take. The number is negative if they have too many.
     #[inline]
     pub fn room_for_replies(&self) -> i64 {
-        self.most_of_replies() - (self.replies - self.largest_reply).max(0)
+        if self.is_overdue {
+            self.room_for_smaller()
+        } else {
+            self.room_within(self.share())
+        }
+    }
+
+    /// Returns the same for the replies that are far smaller.
+    #[inline]
+    pub fn room_for_smaller(&self) -> i64 {
+        self.room_within(self.most_evicted()) + self.half() / 2
+    }
+
+    /// Rule 3: returns up to how many bytes a reply is far smaller than what fills the budget.
+    #[inline]
+    pub fn far_smaller(&self) -> usize {
+        (self.largest_holder / FAR_SMALLER) as usize
     }
 
     /// Returns how long the reply of a read may be that has not waited its turn, on each of so many `cores`. It leaves as much to
@@ -131,30 +151,26 @@ impl Balance {
     #[inline]
     pub fn longest_reply(&self, cores: u8) -> usize {
         let part = |room: i64| (room.max(0) / 2 / i64::from(cores.max(1))) as usize;
-        let room = self.room_for_replies();
-        part(room).max(part(room + self.half() / 2).min(MEDIUM))
+        part(self.room_for_replies()).max(part(self.room_for_smaller()).min(self.far_smaller()))
     }
 
-    /// Returns how long the reply of the read may be that has waited longest.
-    pub fn longest_reply_of_first(&self) -> usize {
-        let room = self.room_for_replies();
-        let medium_fits = room + self.half() / 2 >= 0;
-        // Nothing but its own end would give back what the little holders have. And medium replies must not keep large ones out.
-        let is_lone = self.largest_reply == 0 || self.largest_reply <= MEDIUM as i64 && medium_fits;
-        match is_lone || self.replies <= self.most_of_replies() {
-            true => usize::MAX,
-            false => (room.max(0) as usize).max(if medium_fits { MEDIUM } else { 0 }),
-        }
+    /// Returns whether the read that has waited longest may make its reply of so many `bytes`.
+    pub fn lets_first_go(&self, bytes: usize) -> bool {
+        let (room, has_more) = (self.room_for_replies(), self.room_for_smaller() >= 0);
+        // Nothing but its own end would give back what the little holders have. And far smaller replies must not keep a large one out.
+        let is_lone =
+            self.largest_holder == 0 || has_more && bytes as i64 >= FAR_SMALLER * self.largest_holder;
+        is_lone || room >= self.largest_reply.min(bytes as i64) || has_more && bytes <= self.far_smaller()
     }
 
     /// Returns which pops and scripts wait. They do so a little later than reads, or a steady load of reads would keep them out.
     #[inline]
     pub fn overdrawn(&self) -> Overdrawn {
-        let room = self.room_for_replies();
         match () {
-            () if room + self.half() / 4 >= 0 || self.largest_reply == 0 => Overdrawn::No,
-            () if room + self.half() / 2 >= 0 => Overdrawn::Large,
-            () => Overdrawn::Medium,
+            () if self.largest_holder == 0 => Overdrawn::No,
+            () if self.room_for_smaller() < 0 => Overdrawn::All,
+            () if self.room_for_replies() + self.half() / 4 < 0 => Overdrawn::Large,
+            () => Overdrawn::No,
         }
     }
 
@@ -173,18 +189,25 @@ impl Balance {
         (self.free - self.queries).max(self.if_evicting(self.wanted_of_keys())) + self.limits.overdraft
     }
 
+    /// Returns how many more bytes replies may take, if a cache gives up so many for them.
     #[inline]
-    fn most_of_replies(&self) -> i64 {
-        let within = (self.free - self.queries).max(self.if_evicting(self.share()));
-        (within - self.input).max(0) + self.half()
+    fn room_within(&self, evicted: i64) -> i64 {
+        let within = (self.free - self.queries).max(self.if_evicting(evicted));
+        (within - self.input).max(0) + self.half() - (self.replies - self.largest_reply).max(0)
     }
 
-    /// Rule 2: returns how many bytes a cache gives up for buffers.
+    /// Rule 2: returns how many bytes a cache gives up for buffers. The largest reply costs it the share at most. Popped data was
+    /// a key a moment ago, so new keys must not take its memory.
     #[inline]
     fn wanted_of_keys(&self) -> i64 {
-        let buffers = self.input + self.replies.min(self.share() + self.half());
+        let replies = self.replies.min(self.share() + self.half()).max(self.replies - self.largest_reply);
+        (self.input + replies - self.half()).clamp(0, self.most_evicted() + self.popped)
+    }
+
+    #[inline]
+    fn most_evicted(&self) -> i64 {
         let Limits { maxmemory, overdraft, .. } = self.limits;
-        (buffers - self.half()).clamp(0, (maxmemory / 4).max(maxmemory / 2 - overdraft))
+        (maxmemory / 4).max(maxmemory / 2 - overdraft)
     }
 
     #[inline]
@@ -215,18 +238,27 @@ mod tests {
             popped: 0,
             largest_command: 0,
             largest_reply: 0,
+            largest_holder: 0,
+            is_overdue: false,
         }
     }
 
     fn with_replies(all_mb: i64, largest_mb: i64) -> Balance {
-        Balance { replies: all_mb * MB, largest_reply: largest_mb * MB, ..full(WhenFull::Evicts) }
+        let (replies, largest) = (all_mb * MB, largest_mb * MB);
+        Balance { replies, largest_reply: largest, largest_holder: largest, ..full(WhenFull::Evicts) }
     }
 
     #[test]
-    fn a_cache_evicts_less_than_half_for_input_and_its_share_for_replies() {
+    fn a_cache_evicts_less_than_half_for_buffers_and_its_share_for_the_largest_reply() {
         let for_input = |mb| Balance { input: mb * MB, ..full(WhenFull::Evicts) }.counted() / MB;
         assert_eq!([64, 100, 320, 900].map(for_input), [0, 36, 256, 384]);
-        assert_eq!([64, 100, 900].map(|mb| with_replies(mb, 5).counted() / MB), [0, 36, 64]);
+        assert_eq!([64, 100, 325, 900].map(|mb| with_replies(mb, 5).counted() / MB), [0, 36, 256, 384]);
+        assert_eq!(with_replies(900, 900).counted(), 64 * MB);
+    }
+
+    #[test]
+    fn a_cache_keeps_the_memory_of_popped_data() {
+        assert!(Balance { popped: 900 * MB, ..with_replies(900, 10) }.excess() < 0);
     }
 
     #[test]
@@ -247,30 +279,37 @@ mod tests {
     }
 
     #[test]
-    fn large_reads_wait_first_then_pops_then_medium_ones_and_all_before_the_hard_limit() {
+    fn large_reads_wait_first_then_pops_then_smaller_ones_and_all_before_the_hard_limit() {
         let state = |all_mb| {
-            let node = with_replies(all_mb, 5);
+            let node = with_replies(all_mb, 8);
             assert!(node.excess() < 0);
-            (node.longest_reply_of_first(), node.overdrawn())
+            (node.lets_first_go(8 << 20), node.overdrawn(), node.lets_first_go(2 << 20))
         };
-        assert_eq!(state(128), (usize::MAX, Overdrawn::No));
-        assert_eq!(state(140), (MEDIUM, Overdrawn::No));
-        assert_eq!(state(160), (MEDIUM, Overdrawn::Large));
-        assert_eq!(state(170), (0, Overdrawn::Medium));
+        assert_eq!(state(128), (true, Overdrawn::No, true));
+        assert_eq!(state(140), (false, Overdrawn::No, true));
+        assert_eq!(state(480), (false, Overdrawn::Large, true));
+        assert_eq!(state(500), (false, Overdrawn::All, false));
+    }
+
+    #[test]
+    fn a_wait_that_stands_still_costs_keys_before_it_costs_clients() {
+        let goes_on =
+            |all_mb| Balance { is_overdue: true, ..with_replies(all_mb, 20) }.lets_first_go(20 << 20);
+        assert_eq!([140, 480, 500].map(goes_on), [true, true, false]);
     }
 
     #[test]
     fn a_lone_huge_reply_holds_up_only_other_huge_ones() {
         let node = with_replies(900, 900);
-        assert_eq!((node.longest_reply_of_first(), node.longest_reply(4)), (128 << 20, 16 << 20));
-        assert_eq!(node.overdrawn(), Overdrawn::No);
+        assert_eq!([225, 226].map(|mb| node.lets_first_go(mb << 20)), [true, false]);
+        assert_eq!((node.longest_reply(4), node.overdrawn()), (60 << 20, Overdrawn::No));
     }
 
     #[test]
     fn neither_input_nor_smaller_replies_keep_a_large_reply_out() {
         let uploads = Balance { input: 900 * MB, ..with_replies(60, 5) };
         for node in [uploads, with_replies(150, 1), with_replies(900, 0)] {
-            assert_eq!(node.longest_reply_of_first(), usize::MAX);
+            assert!(node.lets_first_go(700 << 20));
         }
     }
 }

@@ -1,14 +1,17 @@
 //! What each client holds of the budget, and which clients are closed at the hard limit.
 //!
-//! The holders of all cores are ranked under one lock. Only large ones take it: those above [`MEDIUM`], and while the budget is
+//! The holders of all cores are ranked under one lock. Only large ones take it: those above [`ALWAYS_RANKED`], and while the budget is
 //! tight those above [`LITTLE`].
 
-use super::{Budget, Use, LITTLE, MEDIUM, SMALL};
+use super::{Budget, Use, LITTLE, SMALL};
 use crate::state::subscribers::Seat;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The bytes above which a holder is ranked even while the budget is not tight.
+const ALWAYS_RANKED: usize = 1 << 20;
 
 /// The buffers of a client, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -45,16 +48,15 @@ impl Buffers {
             .map(|(of, bytes)| (of, claimed(bytes)))
     }
 
-    fn command(&self) -> usize {
-        self.input * usize::from(!self.is_input_backlog)
-    }
-
-    /// A backlog counts as a medium reply: reads may wait for it, but it is not spared.
-    fn reply(&self) -> usize {
-        match self.is_reply_backlog {
-            true => (self.replies + self.shared).min(MEDIUM),
-            false => (self.replies + self.shared).max(self.messages.min(MEDIUM)),
-        }
+    /// Returns the bytes of its command, of its reply, and of all that it has not read. A backlog is neither one command nor one reply.
+    fn sizes(&self) -> [usize; 3] {
+        let replies = self.replies + self.shared;
+        let unless = |is_backlog: bool, bytes| if is_backlog { 0 } else { bytes };
+        [
+            unless(self.is_input_backlog, self.input),
+            unless(self.is_reply_backlog, replies),
+            replies + self.messages,
+        ]
     }
 }
 
@@ -73,14 +75,13 @@ type Rank = (Class, usize, u64);
 #[derive(Debug, Default)]
 struct Ranking {
     all: BTreeMap<Rank, Option<Seat>>,
-    /// The holders by the bytes of their command, and of their reply.
-    commands: BTreeSet<(usize, u64)>,
-    replies: BTreeSet<(usize, u64)>,
+    /// The holders by each of their [sizes](Buffers::sizes).
+    by_size: [BTreeSet<(usize, u64)>; 3],
 }
 
 impl Ranking {
-    fn largest(&self) -> [(usize, u64); 2] {
-        [&self.commands, &self.replies].map(|set| set.last().copied().unwrap_or_default())
+    fn largest(&self) -> [(usize, u64); 3] {
+        self.by_size.each_ref().map(|set| set.last().copied().unwrap_or_default())
     }
 }
 
@@ -89,28 +90,34 @@ impl Ranking {
 pub(super) struct Holders {
     ranking: Mutex<Ranking>,
     /// Copies of [`Ranking::largest`], which every turn reads.
-    largest: [AtomicI64; 2],
+    largest: [AtomicI64; 3],
     count: AtomicU64,
 }
 
 impl Holders {
-    /// Returns the bytes of the largest command and of the largest reply.
+    /// Returns the largest of each of the [sizes](Buffers::sizes).
     #[inline]
-    pub fn largest(&self) -> (i64, i64) {
-        (self.largest[0].load(Relaxed), self.largest[1].load(Relaxed))
+    pub fn largest(&self) -> [i64; 3] {
+        self.largest.each_ref().map(|bytes| bytes.load(Relaxed))
     }
 
     fn replace(&self, old: Option<(Rank, &Buffers)>, new: Option<(Rank, &Buffers)>) {
         let mut ranking = self.lock();
         if let Some((rank @ (.., number), buffers)) = old {
             ranking.all.remove(&rank);
-            ranking.commands.remove(&(buffers.command(), number));
-            ranking.replies.remove(&(buffers.reply(), number));
+            ranking
+                .by_size
+                .iter_mut()
+                .zip(buffers.sizes())
+                .for_each(|(set, it)| _ = set.remove(&(it, number)));
         }
         if let Some((rank @ (.., number), buffers)) = new {
             ranking.all.insert(rank, buffers.seat);
-            ranking.commands.insert((buffers.command(), number));
-            ranking.replies.insert((buffers.reply(), number));
+            ranking
+                .by_size
+                .iter_mut()
+                .zip(buffers.sizes())
+                .for_each(|(set, it)| _ = set.insert((it, number)));
         }
         for (copy, (bytes, _)) in self.largest.iter().zip(ranking.largest()) {
             copy.store(if bytes > LITTLE { bytes as i64 } else { 0 }, Relaxed);
@@ -131,7 +138,7 @@ impl Budget {
             if excess <= 0 {
                 break;
             }
-            let spared: usize = largest.iter().filter(|it| it.1 == number).map(|it| it.0).sum();
+            let spared: usize = largest[..2].iter().filter(|it| it.1 == number).map(|it| it.0).sum();
             let freed = bytes.saturating_sub(spared);
             if freed > LITTLE {
                 excess -= freed as i64;
@@ -184,7 +191,8 @@ impl Holding {
 impl Held {
     fn set(&mut self, buffers: Buffers) {
         let Held { budget, number, .. } = &*self;
-        let is_ranked = buffers.bytes() > MEDIUM || buffers.bytes() > LITTLE && budget.balance().is_tight();
+        let is_ranked =
+            buffers.bytes() > ALWAYS_RANKED || buffers.bytes() > LITTLE && budget.balance().is_tight();
         let rank = is_ranked.then(|| {
             let class = match buffers.seat {
                 None => Class::Exempt,
@@ -224,14 +232,14 @@ mod tests {
         Buffers { seat: Some(Seat { core: 0, conn }), ..Buffers::default() }
     }
 
-    /// Returns who is closed in a full cache whose hard limit for replies is 144 MB.
+    /// Returns who is closed in a full cache whose hard limit is 192 MB.
     fn victims(clients: &[Buffers]) -> Vec<u64> {
         let budget = cache(256, 256);
         let mut holdings: Vec<Holding> = clients.iter().map(|_| Holding::default()).collect();
         holdings.iter_mut().zip(clients).for_each(|(holding, buffers)| holding.hold(&budget, *buffers));
         let victims = budget.victims().iter().map(|seat| seat.conn).collect();
         drop(holdings);
-        assert_eq!((budget.total(), budget.holders.largest()), (0, (0, 0)));
+        assert_eq!((budget.total(), budget.holders.largest()), (0, [0; 3]));
         victims
     }
 
@@ -243,21 +251,21 @@ mod tests {
     fn the_largest_holders_go_but_not_a_lone_huge_request() {
         let upload = Buffers { input: 900 * MB, ..client(9) };
         assert_eq!(victims(&[reader(1, 900), upload, reader(2, 100)]), [0_u64; 0]);
-        assert_eq!(victims(&[reader(1, 900), reader(2, 40), reader(3, 70), reader(4, 60)]), [3]);
+        assert_eq!(victims(&[reader(1, 900), reader(2, 60), reader(3, 70), reader(4, 65)]), [3]);
         assert_eq!(victims(&[Buffers { is_reply_backlog: true, ..reader(1, 900) }, reader(2, 1)]), [1]);
     }
 
     #[test]
     fn popped_data_goes_last() {
         let worker = |conn, mb| Buffers { has_popped: true, ..reader(conn, mb) };
-        assert_eq!(victims(&[worker(1, 90), worker(2, 80), worker(3, 60), reader(4, 5)]), [4]);
-        assert_eq!(victims(&[worker(1, 90), worker(2, 80), worker(3, 70), reader(4, 5)]), [4, 2]);
+        assert_eq!(victims(&[worker(1, 120), worker(2, 100), worker(3, 90), reader(4, 5)]), [4]);
+        assert_eq!(victims(&[worker(1, 120), worker(2, 100), worker(3, 95), reader(4, 5)]), [4, 2]);
     }
 
     #[test]
     fn nobody_goes_who_holds_little_or_for_a_client_that_is_exempt() {
         let little: Vec<Buffers> =
-            (0..3000).map(|conn| Buffers { replies: LITTLE, ..client(conn) }).collect();
+            (0..4000).map(|conn| Buffers { replies: LITTLE, ..client(conn) }).collect();
         assert_eq!(victims(&little), [0_u64; 0]);
         let exempt = Buffers { seat: None, ..reader(0, 200) };
         assert_eq!(victims(&[exempt, exempt, reader(1, 5)]), [0_u64; 0]);
@@ -266,7 +274,7 @@ mod tests {
     #[test]
     fn readers_of_a_stored_string_are_no_holders() {
         let string = |conn| Buffers { shared: 10 * MB, ..client(conn) };
-        let others = [reader(4, 100), reader(5, 75), reader(6, 70)];
+        let others = [reader(4, 120), reader(5, 100), reader(6, 95)];
         assert_eq!(victims(&[&[string(1), string(2)][..], &others].concat()), [5]);
     }
 }

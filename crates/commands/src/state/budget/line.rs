@@ -7,9 +7,6 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// A wait counts as over when no core has told of it for so many milliseconds.
-const TOLD_MS: u64 = 300;
-
 /// The tickets of a node.
 #[derive(Debug, Default)]
 pub struct Line {
@@ -17,8 +14,8 @@ pub struct Line {
     tickets: Mutex<(u64, BTreeSet<u64>)>,
     /// The lowest of these, or 0.
     first: AtomicU64,
-    /// When a core has last told that one of its commands waits for memory, unix milliseconds.
-    awaited_ms: AtomicU64,
+    /// The cores on which commands wait for memory, with a ticket or at the gate, and those on which that has stood still for long.
+    cores: [AtomicU64; 2],
 }
 
 impl Line {
@@ -41,14 +38,23 @@ impl Line {
         }
     }
 
-    /// Notes at a tick that a command waits for memory, with a ticket or at the gate.
-    pub fn note_awaited(&self, now_ms: u64) {
-        self.awaited_ms.store(now_ms, Relaxed);
+    /// Notes at a tick whether commands of a core wait for memory, and whether that has stood still for long.
+    pub fn handle_tick(&self, core: u8, waits: bool, is_overdue: bool) {
+        for (cores, holds) in self.cores.iter().zip([waits, is_overdue]) {
+            if (cores.load(Relaxed) >> core & 1 == 1) != holds {
+                cores.fetch_xor(1 << core, Relaxed);
+            }
+        }
     }
 
     /// Returns whether a command of any core waits for memory.
-    pub fn is_awaited(&self, now_ms: u64) -> bool {
-        self.awaited_ms.load(Relaxed).abs_diff(now_ms) <= TOLD_MS
+    pub fn is_awaited(&self) -> bool {
+        self.cores[0].load(Relaxed) != 0
+    }
+
+    #[inline]
+    pub(super) fn is_overdue(&self) -> bool {
+        self.cores[1].load(Relaxed) != 0
     }
 
     fn change(&self, change: impl FnOnce(&mut (u64, BTreeSet<u64>))) {
