@@ -127,6 +127,9 @@ impl Core {
             node.cursors.make_room_for_keys(&node.budget);
         }
         self.memory.eviction.handle_tick();
+        if self.flow.is_tight() {
+            self.memory.look_at_buffers(&mut self.engine);
+        }
         self.count_operations(now_ms);
         self.memory.look_at_system(&mut self.outbox);
         if self.has_memory_limit() || self.has_client_limit() {

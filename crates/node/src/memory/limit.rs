@@ -116,6 +116,15 @@ impl Memory {
         self.waste.handle_resident(resident, self.used_by_node(engine), waiting, engine);
     }
 
+    /// Takes the size of the process into account at a tick, while buffers displace keys.
+    pub fn look_at_buffers(&mut self, engine: &mut Engine) {
+        let budget = &engine.facts().node.budget;
+        let counted = budget.balance().counted();
+        if counted > 0 && engine.settings().victims.is_some() {
+            self.waste.handle_tight(self.used_by_node(engine), budget.total() - counted, engine);
+        }
+    }
+
     /// Asks whether the system has memory left. An allocation that it refuses ends the process, so commands that need
     /// memory are refused before.
     pub fn look_at_system(&mut self, outbox: &mut Outbox) {

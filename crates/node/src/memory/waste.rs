@@ -8,6 +8,8 @@
 //!    unless the waste grows, however fast clients write.
 //! 3. While that waste takes the process beyond `maxmemory`, each vacated byte is paid for with a step of defragmentation, at the
 //!    end of the turn. Why it was vacated makes no difference: a replica gets its primary's evictions as deletions.
+//! 4. Buffers of clients grow for a while after keys were evicted for them, and need whole pages. So while the buffer budget is tight,
+//!    each tick looks, and a round is finished at once.
 
 use engine::Engine;
 
@@ -70,6 +72,15 @@ impl Waste {
         }
         if self.is_urgent {
             self.owed += usize::try_from(bytes).unwrap_or(0);
+        }
+    }
+
+    /// Rule 4: looks at the process at a tick. The cores use `used` bytes, and buffers take so many `excused` bytes beside these.
+    pub fn handle_tight(&mut self, used: i64, excused: i64, engine: &mut Engine) {
+        let resident = (engine.facts().node.shell.resident_bytes)() as i64;
+        if self.look(resident - excused, used, engine) {
+            self.act(true, engine);
+            self.owed = self.owed.max(used as usize);
         }
     }
 
