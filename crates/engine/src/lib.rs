@@ -306,8 +306,9 @@ impl Engine {
             }
             Run::Script(_) => {
                 self.note_begun(session, row);
-                let shown_before = session.shown.number;
+                let (shown_before, changes) = (session.shown.number, self.facts.totals.dirty);
                 let outcome = self.run_script(session, reply, args, found, how, core);
+                session.shown.has_write |= self.notes_shown() && self.facts.totals.dirty != changes;
                 match outcome {
                     Outcome::Answered => self.note_any_shown(session, row),
                     // The script may be undone and then refused.

@@ -154,22 +154,28 @@ fn what_was_accepted_before_the_disk_was_full_survives_a_crash() {
 #[ignore = "needs namespaces: make test-all"]
 fn a_write_that_has_met_a_full_disk_is_not_acknowledged_behind_a_command_that_waits() {
     with_own_mounts(|| {
-        let disk = Disk::mount(8);
-        disk.occupy(6 * MIB);
-        let server = disk.setup().with("appendonly", "yes").with("appendfsync", "always").start();
-        let mut writer = server.client();
-        let write = encode(&["SET", "key", &"x".repeat(3 * MIB)]);
-        writer.send_raw(&[write, encode(&["WAIT", "1", "0"])].concat()).unwrap();
-        let mut operator = server.client();
-        server.await_log("free some space");
-        assert_eq!(await_refusal(&mut operator), JOURNAL_REFUSAL);
-        // A read of the key is answered once the node has given up on the disk.
-        wait::until(PATIENCE, || server.client().try_call(&["STRLEN", "key"]).ok())
-            .expect("reads are served");
-        for line in operator.call(&["CLIENT", "LIST"]).text().lines() {
-            operator.call(&["CLIENT", "UNBLOCK", &line[3..line.find(' ').unwrap()]]);
+        let script = ["EVAL", "return redis.call('SET', KEYS[1], string.rep('x', 9000))", "1", "key"];
+        for write in [encode(&["SET", "key", &"x".repeat(9000)]), encode(&script)] {
+            let disk = Disk::mount(8);
+            let server = disk.setup().with("appendonly", "yes").with("appendfsync", "always").start();
+            let mut writer = server.client();
+            writer.call(&["SET", "first", "1"]).ok();
+            disk.fill();
+            // Behind CLIENT LIST, the commands run as one batch, whose replies leave together.
+            writer
+                .send_raw(&[encode(&["CLIENT", "LIST"]), write, encode(&["WAIT", "1", "0"])].concat())
+                .unwrap();
+            let mut operator = server.client();
+            server.await_log("free some space");
+            assert_eq!(await_refusal(&mut operator), JOURNAL_REFUSAL);
+            // A read of the key is answered once the node has given up on the disk.
+            wait::until(PATIENCE, || server.client().try_call(&["STRLEN", "key"]).ok())
+                .expect("reads are served");
+            for line in operator.call(&["CLIENT", "LIST"]).text().lines() {
+                operator.call(&["CLIENT", "UNBLOCK", &line[3..line.find(' ').unwrap()]]);
+            }
+            assert!(matches!(writer.try_read(), Err(ClientError::Closed(_) | ClientError::Io(_))));
         }
-        assert!(matches!(writer.try_read(), Err(ClientError::Closed(_) | ClientError::Io(_))));
     });
 }
 
