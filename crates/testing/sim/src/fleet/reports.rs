@@ -137,22 +137,18 @@ pub fn run_early_standstill(seed: u64) -> Result<Summary, Failure> {
         let key = keys().next().expect("there are keys");
         let write = ["SET", &key, "1"];
         fleet.expect_ok(0, &write)?;
-        let (mut writer, mut operator) = (fleet.connect_to(0)?, fleet.connect_to(PRIMARIES)?);
-        fleet.meet(PRIMARIES, 0)?;
-        let replicate = ["CLUSTER", "REPLICATE", &fleet.hosts[0].name.clone()];
-        loop {
-            operator.send(&replicate);
-            if !matches!(fleet.await_answer(&mut operator, PRIMARIES, &replicate)?, Answer::Error(_)) {
-                break;
-            }
-            fleet.run_for(1_000)?;
-        }
+        let mut writer = fleet.connect_to(0)?;
+        // Host 0 hears of the new node only by gossip.
+        (1..PRIMARIES).try_for_each(|voter| fleet.meet(PRIMARIES, voter))?;
+        let [primary, replica] = [0, PRIMARIES].map(|host| fleet.hosts[host].name.clone());
+        fleet.await_line(PRIMARIES, |line| line.starts_with(&primary) && line.contains(" 0-"))?;
+        fleet.expect_ok(PRIMARIES, &["CLUSTER", "REPLICATE", &primary])?;
         let end_us = fleet.world.now_us() + 5 * SECOND_US;
         while fleet.hosts[PRIMARIES].string(&key).is_empty() && fleet.world.now_us() < end_us {
             fleet.step(end_us)?;
         }
+        fleet.await_line(0, |line| line.starts_with(&replica))?;
         fleet.world.set_paused(fleet.hosts[0].id, true);
-        (1..PRIMARIES).try_for_each(|voter| fleet.meet(PRIMARIES, voter))?;
         fleet.run_for(6 * NODE_TIMEOUT_MS * 1_000)?;
         fleet.expect_ok(PRIMARIES, &write)?;
         fleet.expect_refusal_after_standstill(&mut writer, &write)
@@ -160,6 +156,17 @@ pub fn run_early_standstill(seed: u64) -> Result<Summary, Failure> {
 }
 
 impl Fleet {
+    /// Waits until CLUSTER NODES of a host has such a line.
+    fn await_line(&mut self, host: usize, is_awaited: impl Fn(&str) -> bool) -> Result<(), String> {
+        for _ in 0..10_000 {
+            if self.text(host, &["CLUSTER", "NODES"])?.lines().any(&is_awaited) {
+                return Ok(());
+            }
+            self.run_for(1_000)?;
+        }
+        Err(format!("host {host} does not hear of a node"))
+    }
+
     /// Sends host 0, which stands still and has been replaced, a write. Lets the host go on, and fails unless it refuses that.
     fn expect_refusal_after_standstill(
         &mut self,

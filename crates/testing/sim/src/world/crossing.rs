@@ -8,7 +8,7 @@
 
 use super::hold::Hold;
 use super::tight_budget::SlowReaders;
-use super::{catch_panic, check_history, conn, Failure, World};
+use super::{catch_panic, check_history, conn, Failure, World, KEYS};
 use crate::client::encode;
 use crate::model::{Op, Outcome, Style};
 use cluster::{ClusterState, NodeId, RoutingMap, RoutingNode};
@@ -132,7 +132,12 @@ impl Causes {
         for reason in &self.reasons {
             match reason {
                 WaitReason::AofStart => world.configure(&[("appendonly", "yes"), ("appendfsync", "always")]),
-                WaitReason::Buffers => world.configure(&[("maxmemory", "1gb")]),
+                WaitReason::Buffers => {
+                    world.configure(&[("maxmemory", "1gb")]);
+                    // The reply to a read of such a number is long.
+                    let pairs = KEYS.iter().map(|&key| (key, 10_u64.pow(15).to_string())).collect();
+                    world.connect(0, [vec![Op::MSet(pairs)]].into());
+                }
                 WaitReason::Failover => world.hold = Hold::Planned(world.random.below(50)),
                 WaitReason::BusyKey => {
                     world.connect_anywhere(|world| Op::Migrate(Outcome::Arrive, vec![world.key()]))
