@@ -189,7 +189,7 @@ fn a_transaction_that_outgrows_the_output_limit_is_done_and_its_client_closed() 
 #[test]
 fn input_does_not_wait_for_other_clients() {
     let (mut node, _) = with_lists(1, &["--maxmemory", "256mb"]);
-    let _others = take_all_room(&node);
+    let _others = overdraw(&node);
     (0..10).for_each(|_| _ = upload(&mut node, 0, 1));
     assert_eq!(node.ask(0, &["SET", "page", &"x".repeat(200_000)]), "+OK\r\n");
     assert!(!node.outputs.iter().any(|output| matches!(output, Output::PauseReceive(_) | Output::Close(_))));
@@ -255,6 +255,22 @@ fn crowd(node: &mut Node, read: &[&str]) -> Vec<u64> {
     }
 }
 
+/// Does the same until one waits although the wait has stood still for long.
+fn full_crowd(node: &mut Node, read: &[&str]) -> Vec<u64> {
+    let mut clients = Vec::new();
+    loop {
+        clients.extend(crowd(node, read));
+        let before = budget(node).total();
+        for _ in 0..80 {
+            node.moved.1 += 1;
+            pass_ticks(node, 1);
+        }
+        if budget(node).total() == before {
+            return clients;
+        }
+    }
+}
+
 #[test]
 fn a_client_that_stands_still_is_closed_only_when_nothing_else_ends_a_wait() {
     let (mut node, _) = with_lists(1, &[]);
@@ -262,7 +278,7 @@ fn a_client_that_stands_still_is_closed_only_when_nothing_else_ends_a_wait() {
     node.reads = false;
     node.ask(1, &["HSET", "h", "f", &"x".repeat(200_000)]);
     node.ask(1, &["HGET", "h", "f"]);
-    let holders = crowd(&mut node, &["LRANGE", "long", "0", "-1"]);
+    let holders = full_crowd(&mut node, &["LRANGE", "long", "0", "-1"]);
     for _ in 0..20 {
         node.moved.1 += 1;
         pass_ticks(&mut node, 90);
@@ -271,7 +287,7 @@ fn a_client_that_stands_still_is_closed_only_when_nothing_else_ends_a_wait() {
     pass_ticks(&mut node, 20);
     assert!(holders.iter().any(|it| is_closed(&node, *it)) && budget(&node).line.first() == u64::MAX);
     pass_ticks(&mut node, 1_000);
-    let waiter = holders.last().expect("some hold") + 1;
+    let waiter = u64::from(node.connect(0)) - 1;
     assert!(!is_closed(&node, waiter) && !is_closed(&node, 1), "nobody waits for their memory");
 }
 
@@ -291,7 +307,9 @@ fn slow_readers_cost_a_cache_its_share_and_more_only_when_the_wait_stands_still(
     let (before, holders) = (keys(&node), crowd(&mut node, &["LRANGE", "long", "0", "-1"]));
     let waiters: Vec<u8> = (0..3).map(|_| node.connect(0)).collect();
     waiters.iter().for_each(|&client| drop(node.ask(client, &["LRANGE", "long", "0", "-1"])));
-    assert!(node.ask(1, &["LRANGE", "long", "0", "1"]).len() > 2 << 20, "a far smaller read does not wait");
+    let held = budget(&node).total();
+    node.ask(1, &["LRANGE", "long", "0", "1"]);
+    assert!(budget(&node).total() > held + (2 << 20), "a far smaller read does not wait");
     pass_ticks(&mut node, 60);
     assert!(before - keys(&node) < 20 && budget(&node).line.first() != u64::MAX);
     pass_ticks(&mut node, 1_000);
@@ -338,7 +356,7 @@ fn popped_data_has_a_minute() {
     let (mut node, _) = with_lists(1, &[]);
     node.ask(0, &["SET", "job", &"x".repeat(5 << 20)]);
     let script = "redis.call('INCR', 'taken') return {redis.call('GET', 'job') .. ''}";
-    let holders = crowd(&mut node, &["EVAL", script, "0"]);
+    let holders = full_crowd(&mut node, &["EVAL", script, "0"]);
     pass_ticks(&mut node, 590);
     assert!(!holders.iter().any(|it| is_closed(&node, *it)));
     pass_ticks(&mut node, 20);
@@ -436,7 +454,7 @@ fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn()
         send(&mut node, 1, "MULTI\r\nSET k v\r\nGET k\r\nEXEC\r\n");
         assert!(node.text(1).ends_with("+OK\r\n$1\r\nv\r\n"));
         send(&mut node, 1, &format!("LRANGE {a} 0 -1\r\n"));
-        assert!(node.replies(1).len() > LIST, "a far smaller read goes on");
+        assert!(node.replies(1).len() > LIST, "a far smaller read goes on beside {request}");
         send(&mut node, 1, &format!("BLPOP {other} {} 0.1\r\n", key_of(1, "none")));
         node.pass_ms(200);
         run(&mut node);

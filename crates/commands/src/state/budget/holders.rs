@@ -224,6 +224,7 @@ impl Drop for Held {
 #[cfg(test)]
 mod tests {
     use super::super::tests::cache;
+    use super::super::{Limits, WhenFull};
     use super::*;
 
     const MB: usize = 1 << 20;
@@ -234,7 +235,12 @@ mod tests {
 
     /// Returns who is closed in a full cache whose hard limit is 192 MB.
     fn victims(clients: &[Buffers]) -> Vec<u64> {
+        victims_in(WhenFull::Evicts, clients)
+    }
+
+    fn victims_in(when_full: WhenFull, clients: &[Buffers]) -> Vec<u64> {
         let budget = cache(256, 256);
+        budget.set_limits(Limits { when_full, ..budget.limits() }, 256 << 20);
         let mut holdings: Vec<Holding> = clients.iter().map(|_| Holding::default()).collect();
         holdings.iter_mut().zip(clients).for_each(|(holding, buffers)| holding.hold(&budget, *buffers));
         let victims = budget.victims().iter().map(|seat| seat.conn).collect();
@@ -258,8 +264,9 @@ mod tests {
     #[test]
     fn popped_data_goes_last() {
         let worker = |conn, mb| Buffers { has_popped: true, ..reader(conn, mb) };
-        assert_eq!(victims(&[worker(1, 120), worker(2, 100), worker(3, 90), reader(4, 5)]), [4]);
-        assert_eq!(victims(&[worker(1, 120), worker(2, 100), worker(3, 95), reader(4, 5)]), [4, 2]);
+        let of_queue = |clients: &[Buffers]| victims_in(WhenFull::Refuses, clients);
+        assert_eq!(of_queue(&[worker(1, 90), worker(2, 70), worker(3, 55), reader(4, 5)]), [4]);
+        assert_eq!(of_queue(&[worker(1, 90), worker(2, 70), worker(3, 65), reader(4, 5)]), [4, 2]);
     }
 
     #[test]
