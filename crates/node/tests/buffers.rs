@@ -189,7 +189,7 @@ fn a_transaction_that_outgrows_the_output_limit_is_done_and_its_client_closed() 
 #[test]
 fn input_does_not_wait_for_other_clients() {
     let (mut node, _) = with_lists(1, &["--maxmemory", "256mb"]);
-    let _others = overdraw(&node);
+    let _others = leave_room(&node, Balance::room_for_replies, -1 << 20);
     (0..10).for_each(|_| _ = upload(&mut node, 0, 1));
     assert_eq!(node.ask(0, &["SET", "page", &"x".repeat(200_000)]), "+OK\r\n");
     assert!(!node.outputs.iter().any(|output| matches!(output, Output::PauseReceive(_) | Output::Close(_))));
@@ -353,14 +353,16 @@ fn clients_that_give_up_their_wait_for_memory_keep_no_new_ones_out() {
 
 #[test]
 fn popped_data_has_a_minute() {
-    let (mut node, _) = with_lists(1, &[]);
-    node.ask(0, &["SET", "job", &"x".repeat(5 << 20)]);
-    let script = "redis.call('INCR', 'taken') return {redis.call('GET', 'job') .. ''}";
-    let holders = full_crowd(&mut node, &["EVAL", script, "0"]);
+    let (mut node, [a, _]) = with_lists(1, &[]);
+    node.ask(0, &["RPUSH", "jobs", &"x".repeat(5 << 20)]);
+    node.reads = false;
+    node.ask(0, &["LPOP", "jobs"]);
+    let _others = take_all_room(&node);
+    node.ask(1, &["LRANGE", &a, "0", "-1"]);
     pass_ticks(&mut node, 590);
-    assert!(!holders.iter().any(|it| is_closed(&node, *it)));
+    assert!(!is_closed(&node, 0));
     pass_ticks(&mut node, 20);
-    assert!(holders.iter().any(|it| is_closed(&node, *it)));
+    assert!(is_closed(&node, 0));
 }
 
 #[test]
@@ -437,7 +439,7 @@ fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn()
         format!("MULTI\r\nDEL {other}\r\nLINDEX {queue} 0\r\nEXEC\r\n"),
     ];
     for (cores, request) in [1, 2].into_iter().flat_map(|cores| requests.iter().map(move |it| (cores, it))) {
-        let (mut node, [a, _]) = with_lists(cores, &[]);
+        let (mut node, [a, _]) = with_lists(cores, &["--maxmemory", "24mb"]);
         node.ask(0, &["SET", &text, &huge]);
         node.ask(0, &["RPUSH", &queue, &huge, &huge]);
         let mut replaced = Claim::default();
@@ -454,7 +456,7 @@ fn only_commands_like_those_with_huge_replies_wait_while_the_room_is_overdrawn()
         send(&mut node, 1, "MULTI\r\nSET k v\r\nGET k\r\nEXEC\r\n");
         assert!(node.text(1).ends_with("+OK\r\n$1\r\nv\r\n"));
         send(&mut node, 1, &format!("LRANGE {a} 0 -1\r\n"));
-        assert!(node.replies(1).len() > LIST, "a far smaller read goes on beside {request}");
+        assert!(node.replies(1).len() > LIST, "a far smaller read waits beside {request}");
         send(&mut node, 1, &format!("BLPOP {other} {} 0.1\r\n", key_of(1, "none")));
         node.pass_ms(200);
         run(&mut node);
