@@ -197,11 +197,12 @@ impl Balance {
     }
 
     /// Rule 2: returns how many bytes a cache gives up for buffers. The largest reply costs it the share at most. Popped data was
-    /// a key a moment ago, so new keys must not take its memory.
+    /// a key a moment ago, so new keys must not take its memory: what the overdraft cannot hold of it comes on top.
     #[inline]
     fn wanted_of_keys(&self) -> i64 {
         let replies = self.replies.min(self.share() + self.half()).max(self.replies - self.largest_reply);
-        (self.input + replies - self.half()).clamp(0, self.most_evicted() + self.popped)
+        let most = self.most_evicted() + (self.popped - self.limits.overdraft).max(0);
+        (self.input + replies - self.half()).clamp(0, most)
     }
 
     #[inline]
@@ -259,6 +260,8 @@ mod tests {
     #[test]
     fn a_cache_keeps_the_memory_of_popped_data() {
         assert!(Balance { popped: 900 * MB, ..with_replies(900, 10) }.excess() < 0);
+        let beside_uploads = Balance { input: 900 * MB, popped: 100 * MB, ..with_replies(100, 10) };
+        assert_eq!(beside_uploads.counted(), 384 * MB);
     }
 
     #[test]
