@@ -3,7 +3,7 @@
 //! 1. Only a command whose reply cannot wait for room is concerned: a script, a write, or a read in a transaction that writes. So is the
 //!    read of a string, while replies keep many replaced strings alive.
 //! 2. Such a command waits if its kind has made a long reply lately, and its keys are large enough for another one. So a blocking
-//!    command on an empty key keeps its timeout.
+//!    command on an empty key keeps its timeout, and the pop of a small job from a large queue is far smaller.
 
 use super::{Caller, KeysAre, Request};
 use crate::long_replies::is_long_part;
@@ -66,9 +66,17 @@ impl Engine {
         let is_suspect = |row: &Command, args: Args<'_>| {
             self.may_overdraw(row, at_once) && longest(self.kind_of(row, args)) > 0
         };
-        let mut has_suspect = false;
-        request.for_each_command(session, |_, row, args| has_suspect |= is_suspect(row, args));
-        if !has_suspect {
+        let mut lately = 0_usize;
+        request.for_each_command(session, |_, row, args| {
+            if is_suspect(row, args) {
+                lately = lately.saturating_add(longest(self.kind_of(row, args)));
+            }
+        });
+        let goes_on = match self.gates.overdrawn {
+            Overdrawn::All => self.reply_room.short(),
+            _ => self.reply_room.short().max(self.facts.node.budget.balance().far_smaller()),
+        };
+        if lately <= goes_on {
             return false;
         }
         let mut bytes = 0_usize;
@@ -84,8 +92,7 @@ impl Engine {
                 _ => 0,
             });
         });
-        let is_large = || bytes > self.facts.node.budget.balance().far_smaller();
-        bytes > self.reply_room.short() && (self.gates.overdrawn == Overdrawn::All || is_large())
+        bytes > goes_on
     }
 
     /// Returns the hash of a command's script or function, or else of its name.

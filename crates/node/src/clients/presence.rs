@@ -5,6 +5,7 @@
 //! | [`Delay::None`] | they run | they run |
 //! | [`Delay::Turn`] | they run | they are dropped |
 //! | [`Delay::Held`] | they run; after a second only up to a blocking pop, whose element nobody might get | they are dropped |
+//! | [`Delay::Memory`] | they run; after a second only up to any pop, script or transaction | they are dropped |
 //! | [`Delay::Pause`] | they are dropped, as in Redis | they are dropped |
 //!
 //! A client that has closed may still read (`half_closed.rs`), so back pressure must not cut off its pipeline.
@@ -19,7 +20,7 @@ use std::cmp::Reverse;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::Arc;
 
-/// After so many milliseconds, a client that has closed is taken to have given up its blocking pop.
+/// After so many milliseconds, a client that has closed is taken to have given up its pop.
 const PATIENCE_MS: u64 = 1_000;
 
 const CLOSED: u8 = 1;
@@ -54,6 +55,8 @@ pub enum Delay {
     /// For a key, or at a gate that the node has shut for its disk, its replicas or its bus. Of several beginnings, in unix
     /// milliseconds, the earliest counts.
     Held(Reverse<u64>),
+    /// The same, at the gate of the buffer budget. Pops wait there while all else is served, so their clients time out and come back.
+    Memory(Reverse<u64>),
     /// For the end of CLIENT PAUSE, or of a hold that has lasted for a second, as in a failover that does not get on.
     Pause,
 }
@@ -67,9 +70,10 @@ impl Delay {
         }
     }
 
-    /// Whether a client that has closed is taken to have given up its blocking pops.
+    /// Whether a client that has closed is taken to have given up its pops.
     pub fn is_too_long(self, now: Now) -> bool {
-        matches!(self, Delay::Held(Reverse(since_ms)) if now.unix_ms().abs_diff(since_ms) >= PATIENCE_MS)
+        let (Delay::Held(since_ms) | Delay::Memory(since_ms)) = self else { return false };
+        now.unix_ms().abs_diff(since_ms.0) >= PATIENCE_MS
     }
 }
 
@@ -93,10 +97,10 @@ impl Batch {
         }
     }
 
-    /// Whether the next command is one like BLPOP or XREADGROUP, outside of a transaction.
+    /// Whether the next command is one like BLPOP or XREADGROUP, outside of a transaction. After a wait for memory, LPOP and scripts count, too.
     fn pops_next(&self) -> bool {
-        let found = Table::standard().find(self.commands.args(self.next));
-        self.session.transaction.is_none()
-            && found.is_some_and(|(_, row)| row.flags.has(Flags::BLOCKING) && row.is_write())
+        let Some((_, row)) = Table::standard().find(self.commands.args(self.next)) else { return false };
+        matches!(self.delay, Delay::Memory(_)) && row.makes_long_reply_once()
+            || self.session.transaction.is_none() && row.flags.has(Flags::BLOCKING) && row.is_write()
     }
 }

@@ -19,11 +19,11 @@ impl Core {
     pub(crate) fn park(&mut self, mut batch: Box<Batch>, wait: Wait) {
         self.note_wait(&mut batch, wait.reason());
         let is_paused = self.engine.gates().pause.until_ms != 0 || self.roles.holds.are_long();
+        let since = Reverse(self.engine.now().unix_ms());
         batch.delay = batch.delay.max(match wait {
             Wait::Gate(_) if is_paused => Delay::Pause,
-            Wait::Gate(_) | Wait::In(Queue::Tick) | Wait::BusyKey(..) | Wait::Data => {
-                Delay::Held(Reverse(self.engine.now().unix_ms()))
-            }
+            Wait::Gate(WaitReason::Buffers) => Delay::Memory(since),
+            Wait::Gate(_) | Wait::In(Queue::Tick) | Wait::BusyKey(..) | Wait::Data => Delay::Held(since),
             _ => Delay::Turn,
         });
         match wait {
