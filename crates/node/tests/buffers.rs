@@ -318,6 +318,20 @@ fn slow_readers_cost_a_cache_its_share_and_more_only_when_the_wait_stands_still(
 }
 
 #[test]
+fn a_write_that_only_shows_a_value_costs_a_cache_a_quarter_at_most() {
+    let mut node = cache_with_list();
+    let script = "redis.call('INCR', 'reads') return redis.call('LRANGE', 'long', 0, -1)";
+    let before = keys(&node);
+    node.reads = false;
+    for _ in 0..30 {
+        let client = node.connect(0);
+        node.ask(client, &["EVAL", script, "0"]);
+        pass_ticks(&mut node, 1);
+    }
+    assert!(before - keys(&node) <= 66, "{} of {before} keys are left", keys(&node));
+}
+
+#[test]
 fn subscribers_that_pause_cost_a_cache_keys_before_they_are_closed() {
     let (mut node, message) = (cache_with_list(), "m".repeat(1 << 20));
     let subscribers: Vec<u8> = (0..5).map(|_| node.connect(0)).collect();

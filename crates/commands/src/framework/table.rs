@@ -333,6 +333,11 @@ impl Command {
         self.categories.has(Categories::STRING) && self.returns_data()
     }
 
+    /// Whether the command takes data out of all its keys, as LPOP does and LMOVE does not.
+    pub fn only_removes(&self) -> bool {
+        self.keys.iter().all(|spec| spec.flags.has(KeyFlags::DELETE))
+    }
+
     fn returns_data(&self) -> bool {
         self.keys.iter().any(|spec| spec.flags.has(KeyFlags::ACCESS))
     }

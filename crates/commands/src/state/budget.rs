@@ -31,7 +31,7 @@ pub enum Use {
     Input,
     /// Replies and messages that are not sent, and replies that are about to be made. A message counts once for all subscribers.
     Replies,
-    /// The same, for a client whose replies have popped data.
+    /// The part of the replies whose data has left the keys, as by LPOP.
     Popped,
     /// Strings that replies send by reference. They take no memory of their own until their keys are changed.
     Shared,

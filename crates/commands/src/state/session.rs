@@ -64,6 +64,8 @@ pub struct Session {
     pub reply_room: usize,
     /// Whether an unsent reply has data that its command may have removed, as that of LPOP does.
     pub has_popped: bool,
+    /// The bytes of keys that the commands with unsent replies have freed, or more.
+    pub freed: usize,
     /// What the long replies of the transaction that runs have shown, if it has any.
     pub shown_keys: Option<Box<ShownKeys>>,
     /// The client's name (CLIENT SETNAME).
@@ -232,6 +234,7 @@ impl Session {
             has_overrun: false,
             reply_room: 0,
             has_popped: false,
+            freed: 0,
             shown_keys: None,
             name: None,
             lib_name: None,

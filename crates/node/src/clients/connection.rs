@@ -350,6 +350,7 @@ impl Connection {
             is_input_backlog: flow.pace.has_input_backlog(),
             is_reply_backlog: flow.pace.has_reply_backlog(),
             has_popped: session.has_popped,
+            freed: session.freed,
             seat: self.may_be_evicted().then_some(session.seat),
         }
     }

@@ -217,10 +217,12 @@ impl Core {
         input: Input,
     ) -> Outcome {
         let is_script = matches!(input, Input::Script(_));
-        let (changes, before) = (self.changes(), reply.len());
+        let (changes, before, used) = (self.changes(), reply.len(), self.engine.keyspace.used_memory());
         let outcome = self.engine.run(session, reply, args, found, how, input);
-        session.has_popped |=
-            self.changes() != changes && (reply.len() > before + NO_DATA || session.in_exec);
+        if self.changes() != changes && (reply.len() > before + NO_DATA || session.in_exec) {
+            let freed = (used - self.engine.keyspace.used_memory()).max(0) as usize;
+            (session.has_popped, session.freed) = (true, session.freed.saturating_add(freed));
+        }
         if is_script {
             self.log_of_scripts();
         }

@@ -212,7 +212,9 @@ impl FlowControl {
         connection.flow.pace.set_usual(self.replies_kept());
         if connection.is_ready() {
             (connection.flow.departed, connection.session.reply_room, connection.flow.ticket) = (0, 0, None);
-            connection.session.has_popped &= connection.output_bytes() > 0;
+            if connection.output_bytes() == 0 {
+                (connection.session.has_popped, connection.session.freed) = (false, 0);
+            }
         }
         if engine.reply_room().is_bounded() || connection.flow.holding.buffers().is_some() {
             self.count(connection, engine);

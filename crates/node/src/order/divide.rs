@@ -356,8 +356,13 @@ impl Core {
                 unreachable!("it has a key")
             };
             let args = || scratch.batch.args(bytes, i);
-            connection.session.has_popped |=
-                i < only_reads_from && self.has_memory_limit() && row.makes_long_reply_once();
+            if i < only_reads_from && self.has_memory_limit() && row.makes_long_reply_once() {
+                connection.session.has_popped = true;
+                // A share does not tell what each of its commands frees.
+                if row.only_removes() {
+                    connection.session.freed = usize::MAX;
+                }
+            }
             if !row.has_always_one_key() && !row.is_single_key(args()) {
                 self.join(&mut entry, args(), found, i >= only_reads_from);
                 continue;

@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The bytes above which a holder is ranked even while the budget is not tight.
 const ALWAYS_RANKED: usize = 1 << 20;
+/// A reply with popped data takes up to so many times the memory that the data took as a key, with its spare room.
+const POPPED_EXPANSION: usize = 4;
 
 /// The buffers of a client, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,6 +32,8 @@ pub struct Buffers {
     pub is_reply_backlog: bool,
     /// Whether the replies have data that the node has given away, as those of LPOP do.
     pub has_popped: bool,
+    /// The bytes of keys that their commands have freed. A write that only shows a value frees none.
+    pub freed: usize,
     /// Where the client is, if it may be closed.
     pub seat: Option<Seat>,
 }
@@ -43,7 +47,8 @@ impl Buffers {
 
     fn claims(&self) -> [(Use, i64); 4] {
         let claimed = |bytes: usize| if bytes > SMALL { bytes as i64 } else { 0 };
-        let (replies, popped) = if self.has_popped { (0, self.replies) } else { (self.replies, 0) };
+        let popped = self.replies.min(self.freed.saturating_mul(POPPED_EXPANSION));
+        let replies = self.replies - popped;
         [(Use::Input, self.input), (Use::Replies, replies), (Use::Popped, popped), (Use::Shared, self.shared)]
             .map(|(of, bytes)| (of, claimed(bytes)))
     }
@@ -263,7 +268,7 @@ mod tests {
 
     #[test]
     fn popped_data_goes_last() {
-        let worker = |conn, mb| Buffers { has_popped: true, ..reader(conn, mb) };
+        let worker = |conn, mb| Buffers { has_popped: true, freed: mb * MB, ..reader(conn, mb) };
         let of_queue = |clients: &[Buffers]| victims_in(WhenFull::Refuses, clients);
         assert_eq!(of_queue(&[worker(1, 90), worker(2, 70), worker(3, 55), reader(4, 5)]), [4]);
         assert_eq!(of_queue(&[worker(1, 90), worker(2, 70), worker(3, 65), reader(4, 5)]), [4, 2]);
