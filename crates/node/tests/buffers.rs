@@ -313,12 +313,12 @@ fn slow_readers_cost_a_cache_its_share_and_more_only_when_the_wait_stands_still(
     pass_ticks(&mut node, 60);
     assert!(before - keys(&node) < 20 && budget(&node).line.first() != u64::MAX);
     pass_ticks(&mut node, 1_000);
-    assert!((30..=66).contains(&(before - keys(&node))) && budget(&node).line.first() == u64::MAX);
+    assert!((20..=66).contains(&(before - keys(&node))) && budget(&node).line.first() == u64::MAX);
     assert!(!holders.iter().any(|it| is_closed(&node, *it)));
 }
 
 #[test]
-fn a_write_that_only_shows_a_value_costs_a_cache_a_quarter_at_most() {
+fn a_write_that_only_shows_a_value_costs_a_cache_about_its_share() {
     let mut node = cache_with_list();
     let script = "redis.call('INCR', 'reads') return redis.call('LRANGE', 'long', 0, -1)";
     let before = keys(&node);
@@ -328,7 +328,7 @@ fn a_write_that_only_shows_a_value_costs_a_cache_a_quarter_at_most() {
         node.ask(client, &["EVAL", script, "0"]);
         pass_ticks(&mut node, 1);
     }
-    assert!(before - keys(&node) <= 66, "{} of {before} keys are left", keys(&node));
+    assert!(before - keys(&node) <= 20, "{} of {before} keys are left", keys(&node));
 }
 
 #[test]

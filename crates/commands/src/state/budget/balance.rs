@@ -1,14 +1,14 @@
 //! The rule of the buffer budget, as a function of the node's figures.
 //!
 //! ```text
-//!     | keys | free memory, or the share | half of the overdraft | what else a cache evicts | a quarter | a quarter |
-//!                                     large replies wait here --^           all long replies wait here --^           ^-- the hard limit
+//!     | keys | free memory, or the share | half of the overdraft | what else a cache may evict | a quarter | a quarter |
+//!                                     large replies wait here --^              all long replies wait here --^           ^-- the hard limit
 //! ```
 //!
 //! 1. Buffers use the memory that the keys leave free, and an *overdraft* on top of `maxmemory`.
-//! 2. Beyond half of the overdraft, a cache evicts keys for them, up to a quarter of `maxmemory` or until the hard limit is half of it.
+//! 2. Before the overdraft is used up, a cache evicts keys for them, up to a quarter of `maxmemory` or until the hard limit is half of it.
 //!    Without eviction, input and popped data count for `maxmemory` like keys.
-//! 3. Input never waits. Large replies wait when replies have cost a cache its *share*. Those go on that are far smaller than what
+//! 3. Input never waits. Large replies wait before they cost a cache more than its *share*. Those go on that are far smaller than what
 //!    fills the budget, and all do when the wait has stood still for long.
 //! 4. Replies wait only for memory that other replies give back, so that each wait can end.
 //! 5. The largest command and the largest reply do not count for any limit, so a value of any size gets through.
@@ -196,11 +196,14 @@ impl Balance {
         (within - self.input).max(0) + self.half() - (self.replies - self.largest_reply).max(0)
     }
 
-    /// Rule 2: returns how many bytes a cache gives up for buffers. The largest reply costs it the share at most. Popped data was
-    /// a key a moment ago, so new keys must not take its memory: what the overdraft cannot hold of it comes on top.
+    /// Rule 2: returns how many bytes a cache gives up for buffers.
     #[inline]
     fn wanted_of_keys(&self) -> i64 {
-        let replies = self.replies.min(self.share() + self.half()).max(self.replies - self.largest_reply);
+        // Replies evict only beyond the point at which scripts wait. Otherwise each one would free the memory that lets the next one in.
+        let replies = (self.replies - self.half() / 2).max(0);
+        // The largest reply costs the share at most.
+        let replies = replies.min(self.share() + self.half()).max(replies - self.largest_reply);
+        // Popped data was a key a moment ago, so new keys must not take its memory.
         let most = self.most_evicted() + (self.popped - self.limits.overdraft).max(0);
         (self.input + replies - self.half()).clamp(0, most)
     }
@@ -253,7 +256,7 @@ mod tests {
     fn a_cache_evicts_less_than_half_for_buffers_and_its_share_for_the_largest_reply() {
         let for_input = |mb| Balance { input: mb * MB, ..full(WhenFull::Evicts) }.counted() / MB;
         assert_eq!([64, 100, 320, 900].map(for_input), [0, 36, 256, 384]);
-        assert_eq!([64, 100, 325, 900].map(|mb| with_replies(mb, 5).counted() / MB), [0, 36, 256, 384]);
+        assert_eq!([96, 132, 357, 900].map(|mb| with_replies(mb, 5).counted() / MB), [0, 36, 256, 384]);
         assert_eq!(with_replies(900, 900).counted(), 64 * MB);
     }
 
