@@ -36,6 +36,8 @@ pub(crate) struct Facts {
     /// Whether this replica has a whole data set, and whether it follows its primary's stream.
     pub has_data: bool,
     pub follows: bool,
+    /// Whether a replica is connected to this node.
+    pub has_replicas: bool,
     /// Whether this node has been told to stop.
     pub is_leaving: bool,
     /// Whether this primary has started again, and a replica may have more data.

@@ -41,6 +41,8 @@ pub struct Replication {
     pub is_sick: bool,
     /// Whether an index is being built, so that queries would wait or be slow.
     pub lacks_indexes: bool,
+    /// Whether a replica has asked for data, and is still connected. The bus may not have heard of that node yet.
+    pub has_replicas: bool,
 }
 
 /// A place in a replication stream.

@@ -98,6 +98,7 @@ impl Cluster {
             offset: self.replication.offset,
             has_data: self.replication.has_data(),
             follows: self.replication.is_linked && self.replication.has_data(),
+            has_replicas: self.replication.has_replicas,
             is_leaving: self.is_stopping || self.last_copy.is_leaving(),
             came_back: self.came_back(),
             may_be_replaced: self.standstill.is_some(),

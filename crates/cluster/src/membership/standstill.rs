@@ -7,7 +7,7 @@
 //! ```
 //!
 //! 1. This applies only to a primary that an election can replace. Any node without slots counts: one whose disk is full may
-//!    follow this node and not have said so. Sync commit has its own rules.
+//!    follow this node and not have said so. So does a connected replica that gossip has not named yet. Sync commit has its own rules.
 //! 2. Only the answer to a ping from after the beginning counts. A voter that knows of a successor names it, and the writes that
 //!    have waited are redirected.
 //! 3. Writes wait for the answers for two node timeouts at most. By then, a node without a majority refuses them (`health.rs`).
@@ -35,7 +35,7 @@ const ELECTION_TICKS: u64 = 15;
 fn lease_ms(cx: &View<'_>) -> Option<u64> {
     let can_be_replaced = cx.me().owns_slots()
         && !cx.facts.has_record
-        && cx.others().any(|(_, node)| !node.owns_slots())
+        && (cx.facts.has_replicas || cx.others().any(|(_, node)| !node.owns_slots()))
         && cx.has_quorum(|key, _| key != cx.myself);
     can_be_replaced.then(|| cx.settings.node_timeout_ms.max(MIN_LEASE_MS))
 }

@@ -454,7 +454,8 @@ impl Driver {
             }
             ToBus::Replication(mut replication) => {
                 replication.last_heard_ms = self.clock.of_wall(replication.last_heard_ms);
-                self.cluster.set_replication(now_ms, replication)
+                self.cluster.set_replication(now_ms, replication);
+                self.begin_lease();
             }
             ToBus::Sync(report) => self.cluster.set_sync_report(now_ms, report),
             ToBus::SlotOfPrimary(slot, state) => self.cluster.handle_slot_of_primary(slot, state),

@@ -89,8 +89,12 @@ impl Replication {
         let (up, offset) = (self.upstream.borrow(), self.log.offset());
         let is_sick = self.env.node.health.disk().is_sick;
         let lacks_indexes = self.env.node.index_status.is_unfinished();
+        let down = self.downstream.borrow();
+        let has_replicas = !down.replicas.is_empty() || !down.arriving.is_empty();
+        drop(down);
+        let position = self.position();
         let mut state =
-            cluster::Replication { position: self.position(), is_sick, lacks_indexes, ..Default::default() };
+            cluster::Replication { position, is_sick, lacks_indexes, has_replicas, ..Default::default() };
         let Some(primary) = &up.primary else { return cluster::Replication { offset, ..state } };
         if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
             let facts = primary.facts(0);

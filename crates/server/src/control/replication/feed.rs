@@ -147,6 +147,8 @@ impl Replication {
     /// Has a core hand over the connection of a replica.
     pub(super) fn fetch_connection(&self, client: Client, attach: Attach) {
         self.downstream.borrow_mut().arriving.insert(client, attach);
+        // The lease of a primary has to begin before its first replica has data.
+        self.tell_cluster_in_order();
         self.env.outbox.send(client.0, FromControl::HandOver(client.1));
     }
 

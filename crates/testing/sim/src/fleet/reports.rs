@@ -126,7 +126,8 @@ pub fn run_standstill(seed: u64) -> Result<Summary, Failure> {
     })
 }
 
-/// Stops the control plane of a primary as soon as the first replica of its cluster has its data, which may be before its next tick.
+/// Stops the control plane of a primary as soon as the first replica of its cluster has its data, which may be before its next tick,
+/// and with an odd seed before it has heard of that node.
 /// Checks that it acknowledges no write once it is replaced.
 pub fn run_early_standstill(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::cluster(seed);
@@ -147,7 +148,9 @@ pub fn run_early_standstill(seed: u64) -> Result<Summary, Failure> {
         while fleet.hosts[PRIMARIES].string(&key).is_empty() && fleet.world.now_us() < end_us {
             fleet.step(end_us)?;
         }
-        fleet.await_line(0, |line| line.starts_with(&replica))?;
+        if seed.is_multiple_of(2) {
+            fleet.await_line(0, |line| line.starts_with(&replica))?;
+        }
         fleet.world.set_paused(fleet.hosts[0].id, true);
         fleet.run_for(6 * NODE_TIMEOUT_MS * 1_000)?;
         fleet.expect_ok(PRIMARIES, &write)?;
