@@ -384,15 +384,20 @@ fn small_jobs_pass_large_replies_and_no_job_is_popped_for_a_worker_that_has_give
     let pops: [&[&str]; 2] =
         [&["LPOP", "jobs"], &["EVAL", "return redis.call('LPOP', KEYS[1])", "1", "jobs"]];
     for (cores, pop) in [1, 2].into_iter().flat_map(|cores| pops.map(|pop| (cores, pop))) {
-        let (mut node, _) = with_lists(cores, &["--maxmemory", "32mb"]);
+        let (mut node, [a, _]) = with_lists(cores, &["--maxmemory", "32mb"]);
         (0..100).for_each(|_| drop(node.ask(0, &["RPUSH", "jobs", &"j".repeat(50_000)])));
         let large_replies = overdraw(&node);
         assert!((0..3).all(|_| node.ask(0, pop).len() > 50_000));
         drop(large_replies);
-        let (others, worker) = (take_all_room(&node), node.connect(0));
-        assert_eq!(node.ask(worker, pop), "");
+        let (others, workers) = (take_all_room(&node), [0; 3].map(|core| node.connect(core)));
+        assert_eq!(node.ask(workers[0], pop), "");
+        send(&mut node, workers[1], &format!("LRANGE {a} 0 -1\r\nSPOP none\r\nLPOP jobs\r\n"));
+        send(&mut node, workers[2], &format!("LRANGE {a} 0 -1\r\n"));
+        send(&mut node, workers[2], "BRPOP jobs 1\r\n");
         pass_ticks(&mut node, 11);
-        node.play(0, |core| core.handle_half_closed(ConnId(worker.into())));
+        for worker in workers {
+            node.play(0, |core| core.handle_half_closed(ConnId(worker.into())));
+        }
         drop(others);
         run(&mut node);
         assert_eq!(node.ask(1, &["LLEN", "jobs"]), ":97\r\n");

@@ -22,7 +22,7 @@ use crate::message::Batch;
 use crate::pushes::Unsent;
 use crate::relocation::Placement;
 use commands::budget::Buffers;
-use commands::Session;
+use commands::{Now, Session};
 use replication::sync::Shown;
 use resp::{OwnedBatch, Partial, Reply};
 use slot::Slot;
@@ -318,6 +318,14 @@ impl Connection {
     /// Whether the node may close it for the memory that it takes.
     pub fn may_be_evicted(&self) -> bool {
         !self.session.no_evict && !self.stage.is_gone() && !self.is_handed_over()
+    }
+
+    /// Notes that the commands of a closed client have waited as long as one before them.
+    #[inline]
+    pub fn inherit(&mut self, delay: Delay, now: Now) {
+        if self.stage.has_left() && delay.is_too_long(now) {
+            self.delay = self.delay.max(delay);
+        }
     }
 
     /// Takes the deferred commands, if they may go on.

@@ -55,7 +55,7 @@ pub enum Delay {
     /// For a key, or at a gate that the node has shut for its disk, its replicas or its bus. Of several beginnings, in unix
     /// milliseconds, the earliest counts.
     Held(Reverse<u64>),
-    /// The same, at the gate of the buffer budget. Pops wait there while all else is served, so their clients time out and come back.
+    /// The same, for the buffer budget. Other clients are served meanwhile, so a worker times out and comes back.
     Memory(Reverse<u64>),
     /// For the end of CLIENT PAUSE, or of a hold that has lasted for a second, as in a failover that does not get on.
     Pause,

@@ -111,6 +111,7 @@ impl Core {
             self.push_unsent(connection);
         }
         connection.flow.departed = commands.memory();
+        connection.flow.deferred_ms = self.engine.now().unix_ms();
         connection.whereabouts = Whereabouts::Deferred(Box::new(Deferred { commands, needs }));
     }
 

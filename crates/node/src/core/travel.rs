@@ -169,9 +169,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&batch.conn) else { return };
         connection.whereabouts = Whereabouts::Ready;
         connection.missed.clear();
-        if (connection.stage.has_left()) && batch.delay.is_too_long(self.engine.now()) {
-            connection.delay = batch.delay;
-        }
+        connection.inherit(batch.delay, self.engine.now());
         connection.take_replies(&mut batch);
         connection.highest = batch.highest;
         let has_lost_rights = access::has_lost_rights(&mut batch.session, self.engine.config());

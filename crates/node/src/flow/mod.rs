@@ -17,6 +17,7 @@ mod pace;
 pub use pace::{Cause, Moved, Verdict, INPUT_KEPT, REPLIES_KEPT};
 
 use crate::clients::connection::{Connection, Connections, Whereabouts};
+use crate::clients::presence::Delay;
 use crate::ids::ConnId;
 use crate::message::Batch;
 use crate::output::Output;
@@ -24,6 +25,7 @@ use commands::budget::{Buffers, Holding, Overdrawn, Ticket, LITTLE, SMALL};
 use engine::Engine;
 use pace::{Obstacle, Pace, Stopped};
 use resp::{Mark, OwnedBatch, Reply};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
 /// How often a core with waiting clients looks whether other cores have given memory back, milliseconds.
@@ -94,6 +96,8 @@ pub struct Flow {
     pub holding: Holding,
     /// Its place among the reads that wait for memory.
     ticket: Option<Ticket>,
+    /// When its commands were last deferred, unix milliseconds.
+    pub deferred_ms: u64,
     /// Whether it is in [`FlowControl::watched`].
     is_watched: bool,
     /// The bytes of the commands that have left the connection. They count as its input until they are answered.
@@ -265,6 +269,7 @@ impl FlowControl {
             self.count(connection, engine);
             self.line.remove(&number);
             connection.flow.ticket = None;
+            connection.inherit(Delay::Memory(Reverse(connection.flow.deferred_ms)), engine.now());
         }
         Verdict::Run
     }
