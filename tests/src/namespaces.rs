@@ -29,9 +29,24 @@ pub fn with_own_name_server(test: impl FnOnce()) {
     run("-mn", prepare, test);
 }
 
-/// Returns a command that runs its arguments as the administrator of a new user namespace.
+/// Returns a call of `unshare` that may make any namespace, and runs its arguments as an administrator.
+///
+/// Root gets no user namespace. In one, the rings of io_uring count for a limit of locked memory that all processes of the user share,
+/// and the usual 8 MB hold only about fifteen nodes.
 #[track_caller]
 pub fn unshare() -> Command {
+    needs::beyond_the_build("namespaces");
+    let plain = || Command::new(needs::installed("unshare"));
+    let probe = plain().args(["--net", "--mount", "--pid", "--fork", "--mount-proc", "true"]).output();
+    match probe.is_ok_and(|output| output.status.success()) {
+        true => plain(),
+        false => unshare_user(),
+    }
+}
+
+/// Returns a command that runs its arguments as the administrator of a new user namespace, without any rights outside.
+#[track_caller]
+pub fn unshare_user() -> Command {
     needs::beyond_the_build("namespaces");
     let mut command = Command::new(needs::installed("unshare"));
     command.args(["--user", "--map-root-user"]);
@@ -55,7 +70,7 @@ fn run(namespace: &str, prepare: &str, test: impl FnOnce()) {
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(
         output.status.success() && text.contains(" 1 passed"),
-        "{name} has failed in `unshare --user --map-root-user {namespace}`:\n{text}"
+        "{name} has failed in `unshare {namespace}`:\n{text}"
     );
     print!("{text}");
 }

@@ -109,7 +109,7 @@ fn epoll_makes_no_call_of_io_uring() {
 fn with_little_locked_memory_auto_takes_epoll() {
     let subject = ringslot_tests::program::Program::subject();
     for limit_kib in ["0", "256", "600"] {
-        let output = ringslot_tests::namespaces::unshare()
+        let output = ringslot_tests::namespaces::unshare_user()
             .args(["sh", "-c", r#"ulimit -l "$1" && exec "$0" doctor --cores 2"#])
             .arg(&subject.path)
             .arg(limit_kib)
