@@ -63,14 +63,12 @@ impl Engine {
             _ => return false,
         };
         let longest = |kind| self.facts.node.budget.long_kinds.longest(kind);
-        let is_suspect = |row: &Command, args: Args<'_>| {
-            self.may_overdraw(row, at_once) && longest(self.kind_of(row, args)) > 0
+        let suspect_kind = |row: &Command, args: Args<'_>| {
+            self.may_overdraw(row, at_once).then(|| self.kind_of(row, args)).filter(|&kind| longest(kind) > 0)
         };
         let mut lately = 0_usize;
         request.for_each_command(session, |_, row, args| {
-            if is_suspect(row, args) {
-                lately = lately.saturating_add(longest(self.kind_of(row, args)));
-            }
+            lately = lately.saturating_add(suspect_kind(row, args).map_or(0, longest));
         });
         let goes_on = match self.gates.overdrawn {
             Overdrawn::All => self.reply_room.short(),
@@ -81,15 +79,14 @@ impl Engine {
         }
         let mut bytes = 0_usize;
         request.for_each_command(session, |db, row, args| {
-            let (kind, may_be_long) = (self.kind_of(row, args), is_suspect(row, args));
+            let kind = suspect_kind(row, args);
             // All keys of a transaction count: one command may show what an earlier one makes of other keys.
-            bytes = bytes.saturating_add(match (row.run, request.keys) {
-                _ if may_be_long && longest(beyond_keys(kind)) > 0 => longest(kind),
-                (Run::Keys(_), KeysAre::Here) => self.memory_of_keys(db, row, args),
+            bytes = bytes.saturating_add(match (kind, row.run, request.keys) {
+                (Some(kind), ..) if longest(beyond_keys(kind)) > 0 => longest(kind),
+                (_, Run::Keys(_), KeysAre::Here) => self.memory_of_keys(db, row, args),
                 // The gates are asked again when the keys are there.
-                (Run::Keys(_), KeysAre::OnOtherCore | KeysAre::Locked) => 0,
-                _ if may_be_long => longest(kind),
-                _ => 0,
+                (_, Run::Keys(_), KeysAre::OnOtherCore | KeysAre::Locked) => 0,
+                _ => kind.map_or(0, longest),
             });
         });
         bytes > goes_on

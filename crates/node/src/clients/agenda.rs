@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 /// Two lists of connections. Some of them may have ended meanwhile.
 #[derive(Debug, Default)]
 pub(crate) struct Agenda {
-    /// Those whose input runs at the end of the turn.
+    /// The connections whose input runs at the end of the turn.
     pub runnable: VecDeque<ConnId>,
-    /// Those with replies that the shell can take.
+    /// The connections with replies that the shell can take.
     pub replying: Vec<ConnId>,
 }
 

@@ -150,7 +150,7 @@ impl Core {
 
     /// Tries the tickets of a key behind a place. `held`: the slot is locked for it already.
     fn serve(&mut self, slot: Slot, key: &WaitedKey, mut place: Option<u64>, held: bool) {
-        // Those who have waited for the slot since come later.
+        // The blocked clients go before the commands that wait for the slot.
         self.blocked.set_served_slot(Some(slot));
         while let Some((at, ticket)) = self.waiters.after(slot, key, place) {
             place = Some(at);

@@ -175,7 +175,7 @@ impl Core {
         let has_lost_rights = access::has_lost_rights(&mut batch.session, self.engine.config());
         connection.take_session(Session { may_publish: false, ..batch.session });
         if has_lost_rights {
-            // It gets its replies, unless there may be messages among them that it must not have.
+            // The client gets its replies, unless these may contain messages that its user must not read.
             connection.session.close = true;
             if connection.session.gets_pushes() && !connection.stage.is_gone() {
                 self.end_connection(&mut connection);

@@ -21,7 +21,6 @@ use crate::core::step::Holding;
 use crate::core::Core;
 use crate::ids::ConnId;
 use crate::message::{Batch, Message, Purpose, Tour, Work};
-use crate::output::Output;
 use crate::replication::errand::Errand;
 use crate::table;
 use crate::tours::all_keys::Running;
@@ -174,7 +173,7 @@ impl Core {
             String::from_utf8_lossy(name)
         );
         let is_function = script.is_function;
-        self.outbox.ask(Output::Log(LogLevel::Warning, text));
+        self.outbox.log(LogLevel::Warning, text);
         self.engine.facts().node.scripts.set_stuck(self.id, is_function);
         if self.engine.has_borrowed_keys() {
             for core in slot::ones(self.homes.holders() & !(1 << self.id)) {
@@ -219,7 +218,7 @@ impl Core {
                 script::LogLevel::Notice => LogLevel::Notice,
                 script::LogLevel::Warning => LogLevel::Warning,
             };
-            self.outbox.ask(Output::Log(level, String::from_utf8_lossy(&text).into_owned()));
+            self.outbox.log(level, String::from_utf8_lossy(&text).into_owned());
         }
     }
 }

@@ -28,11 +28,11 @@ pub(super) const ENDLESS: i64 = 1 << 60;
 /// What a node does at `maxmemory`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhenFull {
-    /// It refuses writes.
+    /// The node refuses writes.
     Refuses,
-    /// It evicts keys.
+    /// The node evicts keys.
     Evicts,
-    /// It has an eviction policy, but may evict no key at present.
+    /// The node has an eviction policy, but may evict no key at present.
     HasNoVictims,
 }
 
@@ -57,9 +57,9 @@ pub enum Overdrawn {
     /// None waits.
     #[default]
     No,
-    /// Those wait whose replies may be larger than [`Balance::far_smaller`].
+    /// A command waits if its reply may be larger than [`Balance::far_smaller`].
     Large,
-    /// Those wait whose replies may be larger than [`SMALL`].
+    /// A command waits if its reply may be larger than [`SMALL`].
     All,
 }
 

@@ -110,19 +110,15 @@ impl Holders {
         let mut ranking = self.lock();
         if let Some((rank @ (.., number), buffers)) = old {
             ranking.all.remove(&rank);
-            ranking
-                .by_size
-                .iter_mut()
-                .zip(buffers.sizes())
-                .for_each(|(set, it)| _ = set.remove(&(it, number)));
+            for (set, bytes) in ranking.by_size.iter_mut().zip(buffers.sizes()) {
+                set.remove(&(bytes, number));
+            }
         }
         if let Some((rank @ (.., number), buffers)) = new {
             ranking.all.insert(rank, buffers.seat);
-            ranking
-                .by_size
-                .iter_mut()
-                .zip(buffers.sizes())
-                .for_each(|(set, it)| _ = set.insert((it, number)));
+            for (set, bytes) in ranking.by_size.iter_mut().zip(buffers.sizes()) {
+                set.insert((bytes, number));
+            }
         }
         for (copy, (bytes, _)) in self.largest.iter().zip(ranking.largest()) {
             copy.store(if bytes > LITTLE { bytes as i64 } else { 0 }, Relaxed);

@@ -19,7 +19,7 @@ pub struct StartFacts {
     pub uses_epoll: bool,
     /// Whether the node is to save snapshots, and could not write to its directory at the start.
     pub starts_unable_to_save: bool,
-    /// One word that says why it does, or does not.
+    /// One word that says why the node uses epoll, or io_uring.
     pub io_engine_reason: &'static str,
     /// The service manager that the node notifies: `systemd` or `upstart`; empty if there is none.
     pub supervisor: &'static str,
