@@ -10,7 +10,7 @@
 //! The compact encodings of a type are numbered. The number, called the form, stands in two bits of the record.
 
 use crate::extension::{Boxed, Extension};
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use crate::hash::{Hash, HashRef, LargeHash};
 use crate::list::{List, ListRef, Quicklist};
 use crate::set::{LargeSet, Set, SetRef};
@@ -96,6 +96,9 @@ pub trait Collection: Sized {
     /// Returns whether the key of this collection must be removed: it is empty, and no stream. (An empty stream
     /// stays.)
     fn is_gone(&self) -> bool;
+    /// Gives a collection that has been changed a smaller form, if it has shrunk enough. Clients cannot tell.
+    #[inline]
+    fn tidy(&mut self) {}
 }
 
 macro_rules! large {
@@ -126,10 +129,10 @@ macro_rules! large {
                 }
             }
 
-            /// Moves the blocks of the collection that lie in sparse pages. Returns how many bytes it has moved.
-            pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
+            /// Moves the blocks of the collection that lie in sparse pages.
+            pub fn gather(&mut self, gathering: &mut Gathering) {
                 match self {
-                    $(Large::$name(large) => large.gather(is_sparse),)*
+                    $(Large::$name(large) => large.gather(gathering),)*
                 }
             }
 
@@ -163,7 +166,7 @@ fn listpack_in(mut memory: Vec<u8>) -> Vec<u8> {
 }
 
 macro_rules! collection {
-    ($type:ident, $empty:expr, $is_gone:expr, [$($form:literal => $compact:ident),*]) => {
+    ($type:ident, $empty:expr, $is_gone:expr, [$($form:literal => $compact:ident),*] $(, $tidy:ident)?) => {
         impl Collection for $type {
             const TYPE: ValueType = ValueType::$type;
 
@@ -202,23 +205,32 @@ macro_rules! collection {
                 let is_gone: fn(&$type) -> bool = $is_gone;
                 is_gone(self)
             }
+
+            $(
+                #[inline]
+                fn tidy(&mut self) {
+                    self.$tidy()
+                }
+            )?
         }
     };
 }
 
 collection!(List, |memory| List::Listpack(listpack_in(memory)), |list| list.as_ref().is_empty(), [0 => Listpack]);
-collection!(Set, |_| Set::new(), |set| set.is_empty(), [0 => Listpack, 1 => Intset]);
+collection!(Set, |_| Set::new(), |set| set.is_empty(), [0 => Listpack, 1 => Intset, 2 => Flat], flatten_if_shrunk);
 collection!(
     SortedSet,
     |memory| SortedSet::Listpack(listpack_in(memory)),
     |set| set.as_ref().is_empty(),
-    [0 => Listpack]
+    [0 => Listpack, 2 => Flat],
+    flatten_if_shrunk
 );
 collection!(
     Hash,
     |memory| Hash::Listpack(listpack_in(memory)),
     |hash| hash.as_ref().is_empty(),
-    [0 => Listpack, 1 => ListpackEx]
+    [0 => Listpack, 1 => ListpackEx, 2 => Flat, 3 => FlatEx],
+    flatten_if_shrunk
 );
 collection!(Stream, |_| Stream::new(), |_| false, []);
 
@@ -278,7 +290,7 @@ macro_rules! collection_ref {
 }
 
 collection_ref!(ListRef, List, [0 => Listpack]);
-collection_ref!(SetRef, Set, [0 => Listpack, 1 => Intset]);
-collection_ref!(SortedSetRef, SortedSet, [0 => Listpack]);
-collection_ref!(HashRef, Hash, [0 => Listpack, 1 => ListpackEx]);
+collection_ref!(SetRef, Set, [0 => Listpack, 1 => Intset, 2 => Flat]);
+collection_ref!(SortedSetRef, SortedSet, [0 => Listpack, 2 => Flat]);
+collection_ref!(HashRef, Hash, [0 => Listpack, 1 => ListpackEx, 2 => Flat, 3 => FlatEx]);
 collection_ref!(StreamRef, Stream, []);

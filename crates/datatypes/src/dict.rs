@@ -41,7 +41,7 @@ mod long;
 mod tests;
 
 use crate::footprint::of_vector;
-use crate::gather::{gather, IsSparse};
+use crate::gather::Gathering;
 use bucket::{Bucket, Entry, MOST_INLINE};
 pub use keyed_hash::keyed_hash;
 pub(crate) use long::Longs;
@@ -150,6 +150,11 @@ impl Dict {
             + full
             + self.pages.last().map_or(0, of_vector)
             + of_vector(&self.pages)
+    }
+
+    /// Returns about how many bytes the keys and values have.
+    pub(crate) fn bytes(&self) -> usize {
+        self.used + self.longs.bytes()
     }
 
     /// Returns the place of a key, or the place where it would be put.
@@ -355,14 +360,15 @@ impl Dict {
         self.pages.is_empty() && self.longs.is_dismantled()
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        let mut moved = self.longs.gather(is_sparse);
-        for page in &mut self.pages {
-            moved += gather(page, is_sparse);
-            moved += page.iter_mut().map(|bucket| bucket.gather(is_sparse)).sum::<usize>();
-        }
-        moved
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.parts(1 + self.pages.len(), |part, gathering| match part.checked_sub(1) {
+            None => self.longs.gather(gathering),
+            Some(page) => {
+                gathering.block(&mut self.pages[page]);
+                gathering.each(&mut self.pages[page], Bucket::gather);
+            }
+        });
     }
 
     #[inline]
@@ -502,6 +508,8 @@ impl Dict {
         page.pop();
         if page.is_empty() {
             self.pages.pop();
+        } else if self.buckets <= PAGE && page.len() <= page.capacity() / 4 {
+            page.shrink_to(2 * page.len());
         }
         self.buckets -= 1;
         self.edit(to, |bucket| bucket.append(&last));

@@ -14,7 +14,7 @@
 //! Not here: the list of the kinds, which `rdb` has.
 
 use crate::footprint::allocated;
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use std::any::Any;
 
 /// A further type.
@@ -88,8 +88,8 @@ pub trait Value: Any + Send + Sync {
     /// Returns a text for people, which may be cut short after `most` bytes.
     fn preview(&self, most: usize) -> Vec<u8>;
 
-    /// Moves the blocks of the value that lie in sparse pages ([`crate::gather::gather`]). Returns how many bytes it has moved.
-    fn gather(&mut self, is_sparse: IsSparse) -> usize;
+    /// Moves the blocks of the value that lie in sparse pages.
+    fn gather(&mut self, gathering: &mut Gathering);
 
     /// Frees about `steps` pieces of the value, of up to 4 KB each. Returns whether nothing large is left.
     fn dismantle(&mut self, steps: usize) -> bool;

@@ -1,4 +1,7 @@
 //! Moving the blocks of a collection together, where the allocator has left them in pages of which much is free.
+//!
+//! A collection shows its blocks to a [`Gathering`] in a fixed order. The gathering stops when its budget is used up, and remembers
+//! the place as a path of indexes. The collection may change before the next step. Then some blocks are missed, or seen twice.
 
 use std::mem;
 use std::ptr::NonNull;
@@ -6,29 +9,115 @@ use std::ptr::NonNull;
 /// Tells whether a block of the general allocator lies in a page of which much is free.
 pub type IsSparse = fn(NonNull<u8>) -> bool;
 
-/// Moves the block of a vector to another page if it lies in a sparse one. Returns how many bytes it has moved. The capacity
-/// stays.
-pub fn gather<T>(vector: &mut Vec<T>, is_sparse: IsSparse) -> usize {
-    let block = NonNull::new(vector.as_mut_ptr().cast()).filter(|_| vector.capacity() > 0);
-    if !block.is_some_and(is_sparse) {
-        return 0;
-    }
-    let mut copy = Vec::with_capacity(vector.capacity());
-    copy.append(vector);
-    *vector = copy;
-    vector.capacity() * size_of::<T>()
+/// Larger blocks share their page with no other one.
+const LARGEST_MOVED: usize = 512 << 10;
+/// What it costs to look at a block, in bytes that could be moved in that time.
+const LOOK: usize = 192;
+
+/// A walk over the blocks of one value, in steps.
+#[derive(Debug)]
+pub struct Gathering {
+    is_sparse: IsSparse,
+    /// Where the walk has stopped, or goes on: an index for each level, the innermost first.
+    path: Vec<u128>,
+    has_stopped: bool,
+    budget: usize,
+    /// What this step has cost, in bytes.
+    pub cost: usize,
+    /// The bytes that this step has moved.
+    pub moved: usize,
 }
 
-/// Does the same for a boxed slice.
-pub(crate) fn gather_slice(slice: &mut Box<[u8]>, is_sparse: IsSparse) -> usize {
-    let mut vector = mem::take(slice).into_vec();
-    let moved = gather(&mut vector, is_sparse);
-    *slice = vector.into_boxed_slice();
-    moved
+impl Gathering {
+    /// Makes a walk that is at the beginning of a value.
+    pub fn new(is_sparse: IsSparse) -> Gathering {
+        Gathering { is_sparse, path: Vec::new(), has_stopped: false, budget: 0, cost: 0, moved: 0 }
+    }
+
+    /// Lets `show` show the blocks of the value, for about as long as it takes to move `budget` bytes. Returns whether the walk is
+    /// at the end of the value.
+    pub fn step(&mut self, budget: usize, show: impl FnOnce(&mut Gathering)) -> bool {
+        (self.budget, self.cost, self.moved, self.has_stopped) = (budget.max(1), 0, 0, false);
+        show(self);
+        !self.has_stopped
+    }
+
+    /// Moves the block of a vector to another page if it lies in a sparse one. The capacity stays.
+    pub fn block<T>(&mut self, vector: &mut Vec<T>) {
+        let bytes = vector.capacity() * size_of::<T>();
+        // A walk with a path has stopped before this block, or goes on behind it.
+        if !self.path.is_empty() || !(1..=LARGEST_MOVED).contains(&bytes) {
+            return;
+        }
+        self.cost += LOOK;
+        if NonNull::new(vector.as_mut_ptr().cast()).is_some_and(self.is_sparse) {
+            let mut copy = Vec::with_capacity(vector.capacity());
+            copy.append(vector);
+            *vector = copy;
+            (self.cost, self.moved) = (self.cost + bytes, self.moved + bytes);
+        }
+    }
+
+    /// Does the same for a boxed slice.
+    pub fn slice(&mut self, slice: &mut Box<[u8]>) {
+        let mut vector = mem::take(slice).into_vec();
+        self.block(&mut vector);
+        *slice = vector.into_boxed_slice();
+    }
+
+    /// Lets `show` show each item. `from` returns the items from a number on, each with its number.
+    ///
+    /// This is one level of the path. So a function with two such lists has to make them [`Gathering::parts`].
+    pub fn numbered<T, I: Iterator<Item = (u128, T)>>(
+        &mut self,
+        from: impl FnOnce(u128) -> I,
+        mut show: impl FnMut(T, &mut Gathering),
+    ) {
+        debug_assert!(!self.has_stopped, "two lists are on one level");
+        for (number, item) in from(self.path.pop().unwrap_or(0)) {
+            self.has_stopped = self.cost >= self.budget;
+            if !self.has_stopped {
+                show(item, self);
+                self.cost += 1;
+            }
+            if self.has_stopped {
+                return self.path.push(number);
+            }
+            // Something is left of the path if the item has changed.
+            self.path.clear();
+        }
+        self.path.clear();
+    }
+
+    /// Lets `show` show the parts with the numbers below `count`.
+    pub fn parts(&mut self, count: usize, show: impl FnMut(usize, &mut Gathering)) {
+        self.numbered(
+            |from| (usize::try_from(from).unwrap_or(count)..count).map(|at| (at as u128, at)),
+            show,
+        );
+    }
+
+    /// Lets `show` show each item of a slice.
+    pub fn each<T>(&mut self, items: &mut [T], mut show: impl FnMut(&mut T, &mut Gathering)) {
+        self.parts(items.len(), |at, gathering| show(&mut items[at], gathering));
+    }
+
+    /// Moves the blocks of a value in steps of this budget. Returns how many bytes it has moved, and the most of one step.
+    pub fn all(is_sparse: IsSparse, budget: usize, mut show: impl FnMut(&mut Gathering)) -> (usize, usize) {
+        let (mut gathering, mut moved, mut most) = (Gathering::new(is_sparse), 0, 0);
+        loop {
+            let is_over = gathering.step(budget, &mut show);
+            (moved, most) = (moved + gathering.moved, most.max(gathering.moved));
+            if is_over {
+                return (moved, most);
+            }
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Gathering;
     use crate::collection::{Collection, Parts};
     use crate::{hash, list, set, sorted_set, stream};
 
@@ -42,8 +131,17 @@ mod tests {
         let before = contents(&collection);
         let Parts::Large(mut large) = collection.into_parts() else { panic!("{:?} is too small", T::TYPE) };
         let memory = large.memory();
-        assert_eq!(large.gather(|_| false), 0, "{:?}", T::TYPE);
-        assert!(large.gather(|_| true) > memory / 2, "{:?}: most of it is moved", T::TYPE);
+        assert_eq!(
+            Gathering::all(|_| false, 1, |gathering| large.gather(gathering)),
+            (0, 0),
+            "{:?}",
+            T::TYPE
+        );
+        let (at_once, _) = Gathering::all(|_| true, usize::MAX, |gathering| large.gather(gathering));
+        assert!(at_once > memory / 2, "{:?}: most of it is moved", T::TYPE);
+        let (in_steps, most) = Gathering::all(|_| true, 1, |gathering| large.gather(gathering));
+        assert_eq!(in_steps, at_once, "{:?}: each block is moved once", T::TYPE);
+        assert!(most < memory / 3, "{:?}: {most} of {memory} bytes in one step", T::TYPE);
         assert_eq!(large.memory(), memory, "{:?}", T::TYPE);
         assert_eq!(contents(&T::from_large(large)), before);
     }

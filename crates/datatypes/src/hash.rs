@@ -3,7 +3,8 @@
 //! ```text
 //!     listpack     field, value, field, value, ...
 //!     listpackex   field, value, expiry, ...     as Redis 7.4 writes it: the expiry in Unix ms, 0 for none
-//!     hashtable    a dict of fields to values, and for fields that expire an index by time (`expiry.rs`)
+//!     hashtable    a dict of fields to values, and for fields that expire an index by time (`expiry.rs`);
+//!                  or, while it is small, the bytes of a listpack or listpackex (`flat.rs`)
 //!
 //!     listpack --a field gets an expiry--> listpackex
 //!        |                                     |
@@ -29,7 +30,7 @@ mod tests;
 
 use crate::dict::{self, Dict};
 use crate::footprint::allocated;
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use crate::listpack::{self, Item, Listpack};
 pub use change::{ExpirySet, IncrementError, Persisted, SetExpiry, LATEST_EXPIRY};
 use expiry::Expiries;
@@ -61,11 +62,13 @@ pub struct LargeHash {
     fields: Dict,
     /// The expiries of the fields that have one; `None` if no field has one.
     expiries: Option<Box<Expiries>>,
+    may_be_flat: bool,
 }
 
 impl LargeHash {
-    fn new(seed: u64) -> LargeHash {
-        LargeHash { fields: Dict::new(seed), expiries: None }
+    fn new(limits: &Limits) -> LargeHash {
+        let may_be_flat = crate::flat::is_allowed(limits.listpack_entries);
+        LargeHash { fields: Dict::new(limits.hash_seed), expiries: None, may_be_flat }
     }
 
     /// Returns the fields with their values.
@@ -79,9 +82,12 @@ impl LargeHash {
         allocated(mem::size_of::<LargeHash>()) + self.fields.memory() + expiries
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.fields.gather(is_sparse)
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.parts(2, |part, gathering| match part {
+            0 => self.fields.gather(gathering),
+            _ => self.expiries.iter_mut().for_each(|expiries| expiries.gather(gathering)),
+        });
     }
 
     /// Frees about `steps` pieces of the hash. Returns whether nothing is left.
@@ -122,6 +128,10 @@ pub enum Hash {
     Listpack(Vec<u8>),
     /// A few fields, some of which may expire.
     ListpackEx(Vec<u8>),
+    /// A hashtable in the bytes of a listpack.
+    Flat(Vec<u8>),
+    /// A hashtable in the bytes of a listpackex.
+    FlatEx(Vec<u8>),
     /// Any fields.
     Large(Box<LargeHash>),
 }
@@ -133,6 +143,10 @@ pub enum HashRef<'a> {
     Listpack(&'a [u8]),
     /// A few fields, some of which may expire.
     ListpackEx(&'a [u8]),
+    /// A hashtable in the bytes of a listpack.
+    Flat(&'a [u8]),
+    /// A hashtable in the bytes of a listpackex.
+    FlatEx(&'a [u8]),
     /// Any fields.
     Large(&'a LargeHash),
 }
@@ -160,7 +174,7 @@ impl<'a> HashRef<'a> {
         match self {
             HashRef::Listpack(_) => "listpack",
             HashRef::ListpackEx(_) => "listpackex",
-            HashRef::Large(_) => "hashtable",
+            HashRef::Flat(_) | HashRef::FlatEx(_) | HashRef::Large(_) => "hashtable",
         }
     }
 
@@ -221,8 +235,8 @@ impl<'a> HashRef<'a> {
     /// Returns the earliest expiry of all fields, which may lie in the past.
     pub fn next_expiry(self) -> Option<u64> {
         match self {
-            HashRef::Listpack(_) => None,
-            HashRef::ListpackEx(bytes) => {
+            HashRef::Listpack(_) | HashRef::Flat(_) => None,
+            HashRef::ListpackEx(bytes) | HashRef::FlatEx(bytes) => {
                 let packed = Packed::triples(bytes);
                 packed.entry(packed.first()?).expiry
             }
@@ -233,8 +247,10 @@ impl<'a> HashRef<'a> {
     /// Returns all fields as they are stored, including expired ones, in the order of the encoding.
     pub fn entries(self) -> Entries<'a> {
         Entries(match self {
-            HashRef::Listpack(bytes) => Source::Pairs(Listpack::new(bytes).iter()),
-            HashRef::ListpackEx(bytes) => Source::Triples(Listpack::new(bytes).iter()),
+            HashRef::Listpack(bytes) | HashRef::Flat(bytes) => Source::Pairs(Listpack::new(bytes).iter()),
+            HashRef::ListpackEx(bytes) | HashRef::FlatEx(bytes) => {
+                Source::Triples(Listpack::new(bytes).iter())
+            }
             HashRef::Large(large) => Source::Large(large.fields.iter(), large.expiries.as_deref()),
         })
     }
@@ -268,8 +284,8 @@ impl<'a> HashRef<'a> {
 
     fn packed(self) -> Result<Packed<'a>, &'a LargeHash> {
         match self {
-            HashRef::Listpack(bytes) => Ok(Packed::pairs(bytes)),
-            HashRef::ListpackEx(bytes) => Ok(Packed::triples(bytes)),
+            HashRef::Listpack(bytes) | HashRef::Flat(bytes) => Ok(Packed::pairs(bytes)),
+            HashRef::ListpackEx(bytes) | HashRef::FlatEx(bytes) => Ok(Packed::triples(bytes)),
             HashRef::Large(large) => Err(large),
         }
     }

@@ -5,6 +5,7 @@
 //!     list  set  sorted_set  hash  stream     the types: compact for small values, scalable for large ones
 //!     extension                               what further types, such as JSON, have in common
 //!     listpack  intset                        Redis's compact encodings, byte for byte
+//!     flat                                    small collections that stay compact although Redis would make them large
 //!     dict                                    a hash table of byte strings, for millions of entries
 //!     string  integer  long_double            strings, and numbers as Redis reads and writes them
 //!     footprint                               what blocks really take of the allocator
@@ -18,6 +19,7 @@ pub mod bits;
 pub mod collection;
 pub mod dict;
 pub mod extension;
+mod flat;
 pub mod footprint;
 pub mod gather;
 pub mod geo;

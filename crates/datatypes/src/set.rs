@@ -3,7 +3,7 @@
 //! ```text
 //!     intset     integers, ascending                  up to set-max-intset-entries
 //!     listpack   strings and integers, unordered      up to set-max-listpack-entries of set-max-listpack-value bytes
-//!     hashtable  a dict of members without values
+//!     hashtable  a dict of members without values, or the bytes of a listpack while it is small (`flat.rs`)
 //!
 //!     (first member) --integer--> intset --no integer--> listpack --too many, too long--> hashtable
 //!                    --other----------------------------> listpack
@@ -24,8 +24,9 @@ mod algebra;
 mod tests;
 
 use crate::dict::{self, below, Dict, Selection};
+use crate::flat;
 use crate::footprint::allocated;
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use crate::integer::parse_i64;
 use crate::intset::{self, Intset};
 use crate::listpack::{self, Item, Listpack};
@@ -68,11 +69,15 @@ const BEYOND_CACHE: usize = 1 << 20;
 #[derive(Clone, Debug)]
 pub struct LargeSet {
     members: Dict,
+    may_be_flat: bool,
 }
 
 impl LargeSet {
-    fn new(seed: u64) -> LargeSet {
-        LargeSet { members: Dict::new(seed) }
+    fn new(limits: &Limits) -> LargeSet {
+        LargeSet {
+            members: Dict::new(limits.hash_seed),
+            may_be_flat: flat::is_allowed(limits.listpack_entries),
+        }
     }
 
     /// Returns the members.
@@ -85,9 +90,9 @@ impl LargeSet {
         allocated(mem::size_of::<LargeSet>()) + self.members.memory()
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.members.gather(is_sparse)
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        self.members.gather(gathering)
     }
 
     /// Frees about `steps` pieces of the set. Returns whether nothing is left.
@@ -103,6 +108,8 @@ pub enum Set {
     Intset(Vec<u8>),
     /// A few short members.
     Listpack(Vec<u8>),
+    /// A hashtable in the bytes of a listpack.
+    Flat(Vec<u8>),
     /// Any members.
     Large(Box<LargeSet>),
 }
@@ -114,6 +121,8 @@ pub enum SetRef<'a> {
     Intset(&'a [u8]),
     /// A few short members.
     Listpack(&'a [u8]),
+    /// A hashtable in the bytes of a listpack.
+    Flat(&'a [u8]),
     /// Any members.
     Large(&'a LargeSet),
 }
@@ -137,7 +146,7 @@ impl Set {
         } else if count <= limits.listpack_entries {
             Set::Listpack(listpack::create())
         } else {
-            Set::Large(Box::new(LargeSet::new(limits.hash_seed)))
+            Set::Large(Box::new(LargeSet::new(limits)))
         }
     }
 
@@ -146,6 +155,7 @@ impl Set {
         match self {
             Set::Intset(bytes) => SetRef::Intset(bytes),
             Set::Listpack(bytes) => SetRef::Listpack(bytes),
+            Set::Flat(bytes) => SetRef::Flat(bytes),
             Set::Large(large) => SetRef::Large(large),
         }
     }
@@ -166,7 +176,7 @@ impl Set {
         let most = match self {
             Set::Intset(_) => limits.intset_entries,
             Set::Listpack(_) => limits.listpack_entries,
-            Set::Large(_) => return,
+            Set::Flat(_) | Set::Large(_) => return,
         };
         if count > most {
             self.enlarge(limits);
@@ -186,7 +196,7 @@ impl Set {
                     return new;
                 }
                 if !self.unpack(member.len(), limits) {
-                    self.enlarge(limits);
+                    self.become_hashtable_for(member, limits);
                 }
             }
             Set::Listpack(bytes) => {
@@ -198,13 +208,19 @@ impl Set {
                     && member.len() <= limits.listpack_value
                     && listpack::safe_to_add(bytes, member.len());
                 if !fits {
-                    self.enlarge(limits);
+                    self.become_hashtable_for(member, limits);
                 }
+            }
+            Set::Flat(bytes) => {
+                if SetRef::Flat(bytes).contains(member) {
+                    return false;
+                }
+                self.become_hashtable_for(member, limits);
             }
         }
         // Here the member is new, and the encoding can take it.
         match self {
-            Set::Listpack(bytes) => listpack::push_back(bytes, member),
+            Set::Listpack(bytes) | Set::Flat(bytes) => listpack::push_back(bytes, member),
             Set::Large(large) => {
                 large.members.add(member, &[]);
             }
@@ -222,7 +238,7 @@ impl Set {
     pub fn remove(&mut self, member: &[u8]) -> bool {
         match self {
             Set::Intset(bytes) => parse_i64(member).is_some_and(|number| intset::remove(bytes, number)),
-            Set::Listpack(bytes) => {
+            Set::Listpack(bytes) | Set::Flat(bytes) => {
                 let pack = Listpack::new(bytes);
                 let Some(pos) = pack.first().and_then(|first| pack.find(member, first, 1)) else {
                     return false;
@@ -246,7 +262,7 @@ impl Set {
                 f(Item::Int(number));
                 intset::remove(bytes, number)
             }
-            Set::Listpack(bytes) => {
+            Set::Listpack(bytes) | Set::Flat(bytes) => {
                 let pack = Listpack::new(bytes);
                 let pos = pack.at(below(pack.len(), draw) as isize).expect("the index is below the length");
                 f(pack.get(pos));
@@ -277,7 +293,7 @@ impl Set {
         }
         if stay.saturating_mul(5) > count {
             match self {
-                Set::Listpack(bytes) => pop_from_listpack(bytes, count, draw, f),
+                Set::Listpack(bytes) | Set::Flat(bytes) => pop_from_listpack(bytes, count, draw, f),
                 _ => {
                     for _ in 0..count {
                         self.pop(draw, f);
@@ -333,17 +349,51 @@ impl Set {
         fits
     }
 
+    /// Gives the set the encoding "hashtable", in a form that can take one more member.
+    fn become_hashtable_for(&mut self, member: &[u8], limits: &Limits) {
+        let (len, more) = (self.len() + 1, member.len());
+        match self {
+            Set::Intset(_) if flat::fits(len, more, limits.listpack_entries) => {
+                *self = flat_of(self.as_ref());
+                self.become_hashtable_for(member, limits);
+            }
+            Set::Listpack(bytes) | Set::Flat(bytes)
+                if flat::fits(len, bytes.len() + more, limits.listpack_entries) =>
+            {
+                *self = Set::Flat(mem::take(bytes))
+            }
+            _ => self.enlarge(limits),
+        }
+    }
+
+    /// Makes a large set flat if it has shrunk enough.
+    #[inline]
+    pub(crate) fn flatten_if_shrunk(&mut self) {
+        let Set::Large(large) = self else { return };
+        if large.may_be_flat && flat::has_shrunk(large.members.len(), || large.members.bytes()) {
+            *self = flat_of(self.as_ref());
+        }
+    }
+
     /// Makes the set large.
     fn enlarge(&mut self, limits: &Limits) {
         if let Set::Large(_) = self {
             return;
         }
-        let mut large = Box::new(LargeSet::new(limits.hash_seed));
+        let mut large = Box::new(LargeSet::new(limits));
         for item in self.as_ref().iter() {
             item.with_bytes(|member| large.members.add(member, &[]));
         }
         *self = Set::Large(large);
     }
+}
+
+/// Returns a flat set with the same members.
+#[cold]
+fn flat_of(set: SetRef<'_>) -> Set {
+    let mut bytes = listpack::create();
+    set.iter().for_each(|item| item.with_bytes(|member| listpack::push_back(&mut bytes, member)));
+    Set::Flat(bytes)
 }
 
 /// Removes `count` random elements from a listpack and passes them to `f`.
@@ -376,7 +426,7 @@ impl<'a> SetRef<'a> {
         match self {
             SetRef::Intset(_) => "intset",
             SetRef::Listpack(_) => "listpack",
-            SetRef::Large(_) => "hashtable",
+            SetRef::Flat(_) | SetRef::Large(_) => "hashtable",
         }
     }
 
@@ -384,7 +434,7 @@ impl<'a> SetRef<'a> {
     pub fn len(self) -> usize {
         match self {
             SetRef::Intset(bytes) => Intset::new(bytes).len(),
-            SetRef::Listpack(bytes) => Listpack::new(bytes).len(),
+            SetRef::Listpack(bytes) | SetRef::Flat(bytes) => Listpack::new(bytes).len(),
             SetRef::Large(large) => large.members.len(),
         }
     }
@@ -400,7 +450,7 @@ impl<'a> SetRef<'a> {
             SetRef::Intset(bytes) => {
                 parse_i64(member).is_some_and(|number| Intset::new(bytes).contains(number))
             }
-            SetRef::Listpack(bytes) => {
+            SetRef::Listpack(bytes) | SetRef::Flat(bytes) => {
                 let pack = Listpack::new(bytes);
                 pack.first().is_some_and(|first| pack.find(member, first, 1).is_some())
             }
@@ -432,7 +482,7 @@ impl<'a> SetRef<'a> {
     pub fn iter(self) -> Iter<'a> {
         match self {
             SetRef::Intset(bytes) => Iter::Intset(Intset::new(bytes).iter()),
-            SetRef::Listpack(bytes) => Iter::Listpack(Listpack::new(bytes).iter()),
+            SetRef::Listpack(bytes) | SetRef::Flat(bytes) => Iter::Listpack(Listpack::new(bytes).iter()),
             SetRef::Large(large) => Iter::Large(large.members.iter()),
         }
     }
@@ -447,7 +497,7 @@ impl<'a> SetRef<'a> {
                 let set = Intset::new(bytes);
                 set.get(below(set.len(), draw)).map(Item::Int)
             }
-            SetRef::Listpack(bytes) => {
+            SetRef::Listpack(bytes) | SetRef::Flat(bytes) => {
                 let pack = Listpack::new(bytes);
                 pack.at(below(pack.len(), draw) as isize).map(|pos| pack.get(pos))
             }

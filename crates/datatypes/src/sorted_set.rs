@@ -3,6 +3,7 @@
 //! ```text
 //!     listpack   | member | score | member | score | ...             (small.rs) Redis's own bytes
 //!     skiplist   tree of counts (tree.rs) --> leaves in order (leaf.rs) <-- index by member (index.rs)
+//!                or the bytes of a listpack while it is small (flat.rs)
 //! ```
 //!
 //! All reads by position use ranks. A range of scores, of members or of indexes is first turned into a
@@ -11,7 +12,7 @@
 //! arithmetic on the ranks.
 //!
 //! 1. A set becomes large when a new member would be one too many or too long for a listpack, as in Redis.
-//!    Only [`SortedSet::compact`], for results and loaded values, makes it small again.
+//!    It never becomes a listpack again.
 //! 2. Scores are never NaN: neither an argument nor an increment may lead to one.
 //! 3. Scores that compare equal are equal: 0 and -0 are one score, and the first one given stays. In a
 //!    listpack it is written as 0.
@@ -37,6 +38,7 @@ pub use large::LargeSortedSet;
 pub use range::{ranks_between, LexBound, LexRange, ScoreRange};
 pub use score::{format as format_score, parse as parse_score};
 
+use crate::flat;
 use crate::listpack::{self, Item};
 use std::collections::HashSet;
 use std::ops::Range;
@@ -64,6 +66,8 @@ impl Limits {
 pub enum SortedSet {
     /// A small set: the bytes of its listpack.
     Listpack(Vec<u8>),
+    /// A skiplist in the bytes of a listpack.
+    Flat(Vec<u8>),
     /// A large set.
     Large(Box<LargeSortedSet>),
 }
@@ -73,6 +77,8 @@ pub enum SortedSet {
 pub enum SortedSetRef<'a> {
     /// A small set: the bytes of its listpack.
     Listpack(&'a [u8]),
+    /// A skiplist in the bytes of a listpack.
+    Flat(&'a [u8]),
     /// A large set.
     Large(&'a LargeSortedSet),
 }
@@ -157,8 +163,10 @@ impl SortedSet {
     pub fn for_members(first: &[u8], count: usize, limits: &Limits) -> SortedSet {
         if count <= limits.listpack_entries && first.len() <= limits.listpack_value {
             SortedSet::new()
+        } else if flat::fits(count, first.len(), limits.listpack_entries) {
+            SortedSet::Flat(listpack::create())
         } else {
-            SortedSet::Large(Box::new(LargeSortedSet::new(limits.hash_seed)))
+            SortedSet::Large(large_for(limits))
         }
     }
 
@@ -180,6 +188,7 @@ impl SortedSet {
     pub fn as_ref(&self) -> SortedSetRef<'_> {
         match self {
             SortedSet::Listpack(pack) => SortedSetRef::Listpack(pack),
+            SortedSet::Flat(pack) => SortedSetRef::Flat(pack),
             SortedSet::Large(large) => SortedSetRef::Large(large),
         }
     }
@@ -233,6 +242,7 @@ impl SortedSet {
         conditions: Conditions,
         limits: &Limits,
     ) -> Result<Added, NotANumber> {
+        let is_flat = matches!(self, SortedSet::Flat(_));
         match self {
             SortedSet::Large(large) => {
                 let found = large.find(member);
@@ -242,14 +252,18 @@ impl SortedSet {
                 }
                 Ok(added)
             }
-            SortedSet::Listpack(pack) => {
+            SortedSet::Listpack(pack) | SortedSet::Flat(pack) => {
                 let found = small::find(pack, member);
                 let added = conditions.decide(found.map(|(_, score)| score), score, increment)?;
                 match (added, found) {
                     (Added::New(score), _) => self.insert_new(member, score, limits),
                     (Added::Updated(score), Some((at, _))) => {
                         small::remove(pack, at);
-                        small::insert(pack, member, score);
+                        small::insert(
+                            pack,
+                            member,
+                            if is_flat { score } else { without_sign_of_zero(score) },
+                        );
                     }
                     _ => (),
                 }
@@ -265,18 +279,25 @@ impl SortedSet {
                 && member.len() <= limits.listpack_value
                 && listpack::safe_to_add(pack, member.len());
             if fits {
-                small::insert(pack, member, score);
-                return;
+                return small::insert(pack, member, without_sign_of_zero(score));
             }
         }
-        self.make_large(limits).insert(member, score);
+        match self {
+            SortedSet::Listpack(pack) | SortedSet::Flat(pack)
+                if flat::fits(small::len(pack) + 1, pack.len() + member.len(), limits.listpack_entries) =>
+            {
+                small::insert(pack, member, score);
+                *self = SortedSet::Flat(std::mem::take(pack));
+            }
+            _ => self.make_large(limits).insert(member, score),
+        }
     }
 
     /// Removes a member. Returns its score, if it was there.
     pub fn remove(&mut self, member: &[u8]) -> Option<f64> {
         match self {
             SortedSet::Large(large) => large.remove(member),
-            SortedSet::Listpack(pack) => {
+            SortedSet::Listpack(pack) | SortedSet::Flat(pack) => {
                 let (at, score) = small::find(pack, member)?;
                 small::remove(pack, at);
                 Some(score)
@@ -292,7 +313,7 @@ impl SortedSet {
             SortedSet::Large(large) => {
                 large.remove_ranks(ranks.clone(), |member, score| each(Item::Str(member), score));
             }
-            SortedSet::Listpack(pack) => {
+            SortedSet::Listpack(pack) | SortedSet::Flat(pack) => {
                 for (member, score) in Iter::new(SortedSetRef::Listpack(pack), ranks.clone()) {
                     each(member, score);
                 }
@@ -304,8 +325,8 @@ impl SortedSet {
 
     /// Makes the set large, if it is not.
     pub fn make_large(&mut self, limits: &Limits) -> &mut LargeSortedSet {
-        if let SortedSet::Listpack(pack) = self {
-            let mut large = Box::new(LargeSortedSet::new(limits.hash_seed));
+        if let SortedSet::Listpack(pack) | SortedSet::Flat(pack) = self {
+            let mut large = large_for(limits);
             for (member, score) in small::pairs(pack) {
                 member.with_bytes(|member| large.insert(member, score));
             }
@@ -313,28 +334,37 @@ impl SortedSet {
         }
         match self {
             SortedSet::Large(large) => large,
-            SortedSet::Listpack(_) => unreachable!("just made large"),
+            _ => unreachable!("just made large"),
         }
     }
 
-    /// Converts a large set that fits into a listpack to one. This is for results to be stored and for
-    /// loaded values.
-    pub fn compact(&mut self, limits: &Limits) {
-        if !matches!(self, SortedSet::Large(_)) || self.len() > limits.listpack_entries {
-            return;
+    /// Makes a large set flat if it has shrunk enough.
+    #[inline]
+    pub(crate) fn flatten_if_shrunk(&mut self) {
+        let SortedSet::Large(large) = &*self else { return };
+        let bytes = || self.as_ref().iter().map(|(member, _)| member.len()).sum();
+        if large.may_be_flat && flat::has_shrunk(large.len(), bytes) {
+            let mut pack = listpack::create();
+            for (member, score) in self.as_ref().iter() {
+                member.with_bytes(|member| small::push(&mut pack, member, score));
+            }
+            *self = SortedSet::Flat(pack);
         }
-        let set = self.as_ref();
-        if set.iter().any(|(member, _)| member.len() > limits.listpack_value) {
-            return;
-        }
-        let mut pack = listpack::create();
-        if !listpack::safe_to_add(&[], set.iter().map(|(member, _)| member.len()).sum()) {
-            return;
-        }
-        for (member, score) in set.iter() {
-            member.with_bytes(|member| small::push(&mut pack, member, score));
-        }
-        *self = SortedSet::Listpack(pack);
+    }
+}
+
+/// Returns an empty large set.
+fn large_for(limits: &Limits) -> Box<LargeSortedSet> {
+    let may_be_flat = flat::is_allowed(limits.listpack_entries);
+    Box::new(LargeSortedSet { may_be_flat, ..LargeSortedSet::new(limits.hash_seed) })
+}
+
+/// Rule 3: returns the score that a listpack keeps.
+fn without_sign_of_zero(score: f64) -> f64 {
+    if score == 0.0 {
+        0.0
+    } else {
+        score
     }
 }
 
@@ -343,14 +373,14 @@ impl<'a> SortedSetRef<'a> {
     pub fn encoding(self) -> &'static str {
         match self {
             SortedSetRef::Listpack(_) => "listpack",
-            SortedSetRef::Large(_) => "skiplist",
+            SortedSetRef::Flat(_) | SortedSetRef::Large(_) => "skiplist",
         }
     }
 
     /// Returns the number of elements.
     pub fn len(self) -> usize {
         match self {
-            SortedSetRef::Listpack(pack) => small::len(pack),
+            SortedSetRef::Listpack(pack) | SortedSetRef::Flat(pack) => small::len(pack),
             SortedSetRef::Large(large) => large.len(),
         }
     }
@@ -360,18 +390,12 @@ impl<'a> SortedSetRef<'a> {
         self.len() == 0
     }
 
-    /// Returns a copy to be changed.
-    pub fn to_owned(self) -> SortedSet {
-        match self {
-            SortedSetRef::Listpack(pack) => SortedSet::Listpack(pack.to_vec()),
-            SortedSetRef::Large(large) => SortedSet::Large(Box::new(large.clone())),
-        }
-    }
-
     /// Returns the score of a member.
     pub fn score(self, member: &[u8]) -> Option<f64> {
         match self {
-            SortedSetRef::Listpack(pack) => small::find(pack, member).map(|(_, score)| score),
+            SortedSetRef::Listpack(pack) | SortedSetRef::Flat(pack) => {
+                small::find(pack, member).map(|(_, score)| score)
+            }
             SortedSetRef::Large(large) => large.score(member),
         }
     }
@@ -379,7 +403,7 @@ impl<'a> SortedSetRef<'a> {
     /// Returns the rank of a member, from 0 at the lowest score, and its score.
     pub fn rank(self, member: &[u8]) -> Option<(usize, f64)> {
         match self {
-            SortedSetRef::Listpack(pack) => small::rank(pack, member),
+            SortedSetRef::Listpack(pack) | SortedSetRef::Flat(pack) => small::rank(pack, member),
             SortedSetRef::Large(large) => large.rank(member),
         }
     }
@@ -419,7 +443,7 @@ impl<'a> SortedSetRef<'a> {
     /// is shown at least once.
     pub fn scan(self, cursor: u64, count: usize, f: &mut dyn FnMut(Item<'_>, f64)) -> u64 {
         match self {
-            SortedSetRef::Listpack(pack) => {
+            SortedSetRef::Listpack(pack) | SortedSetRef::Flat(pack) => {
                 small::pairs(pack).for_each(|(member, score)| f(member, score));
                 0
             }
@@ -442,7 +466,7 @@ impl<'a> SortedSetRef<'a> {
     /// Returns the ranks of the elements with these scores.
     pub fn ranks_by_score(self, range: &ScoreRange) -> Range<usize> {
         match self {
-            SortedSetRef::Listpack(pack) => small::ranks_by_score(pack, range),
+            SortedSetRef::Listpack(pack) | SortedSetRef::Flat(pack) => small::ranks_by_score(pack, range),
             SortedSetRef::Large(_) if range.is_empty() => 0..0,
             SortedSetRef::Large(large) => {
                 let start = large.tree.rank(|score, _| !range.starts_by(score));
@@ -456,7 +480,9 @@ impl<'a> SortedSetRef<'a> {
     /// highest member down.
     pub fn ranks_by_lex(self, range: &LexRange, reverse: bool) -> Range<usize> {
         match self {
-            SortedSetRef::Listpack(pack) => small::ranks_by_lex(pack, range, reverse),
+            SortedSetRef::Listpack(pack) | SortedSetRef::Flat(pack) => {
+                small::ranks_by_lex(pack, range, reverse)
+            }
             SortedSetRef::Large(_) if range.is_empty() => 0..0,
             SortedSetRef::Large(large) => {
                 let start = large.tree.rank(|_, member| !range.starts_by(member));

@@ -50,7 +50,7 @@ pub use range::Entries;
 pub use trim::{Trim, Trimmed, Trimming};
 
 use crate::footprint::{allocated, of_tree};
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use node::{Node, NodeView};
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
@@ -429,9 +429,15 @@ impl StreamLarge {
         Some(node)
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.nodes.values_mut().map(|node| node.gather(is_sparse)).sum()
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        let nodes = &mut self.nodes;
+        gathering.numbered(
+            move |from| {
+                nodes.range_mut(StreamId::from_number(from)..).map(|(id, node)| (id.to_number(), node))
+            },
+            Node::gather,
+        );
     }
 
     /// Frees about `steps` nodes, chunks of pending entries and messages of producers. Returns whether nothing is left.

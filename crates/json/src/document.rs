@@ -9,7 +9,7 @@ use datatypes::extension::{
     Compact, Extension, ExtensionRef, Field, Fields, Format, Invalid, Kind, Loaded, Unfinished, Value,
 };
 use datatypes::footprint::allocated;
-use datatypes::gather::IsSparse;
+use datatypes::gather::Gathering;
 
 pub const FORM: u8 = 0;
 
@@ -134,8 +134,8 @@ impl Value for Document {
         text
     }
 
-    fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.root.gather(is_sparse)
+    fn gather(&mut self, gathering: &mut Gathering) {
+        self.root.gather(gathering)
     }
 
     fn dismantle(&mut self, mut steps: usize) -> bool {

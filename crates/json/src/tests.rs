@@ -180,7 +180,9 @@ fn a_large_document_is_moved_and_freed_in_steps() {
     let text = format!("[{{{}}}]", joined(20_000, |index| format!("\"k{index}\":{index}")));
     let Extension::Large(mut value) = document(&text) else { panic!("the document is large") };
     let memory = value.memory();
-    assert!(value.gather(|_| true) > text.len());
+    assert!(
+        datatypes::gather::Gathering::all(|_| true, 1, |gathering| value.gather(gathering)).0 > text.len()
+    );
     assert_eq!((value.memory(), value.preview(9)), (memory, text.as_bytes()[..9].to_vec()));
     let calls = (1..).find(|_| value.dismantle(10)).expect("it ends");
     assert!((10..100).contains(&calls), "{calls}");

@@ -20,7 +20,7 @@ use crate::parse::{Parsed, Parser, Spelling};
 use crate::view::Form;
 use crate::{text, Json};
 use datatypes::footprint::of_vector;
-use datatypes::gather::{gather, IsSparse};
+use datatypes::gather::Gathering;
 
 /// The most bytes of an item that lies in a run. A change within such an item scans it.
 pub const ITEM_MAX: usize = 2 << 10;
@@ -165,11 +165,11 @@ impl Node {
         place.push(offset);
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
         match self {
-            Node::Leaf(leaf) => gather(&mut leaf.text, is_sparse),
-            Node::Container(container) => container.gather(is_sparse),
+            Node::Leaf(leaf) => gathering.block(&mut leaf.text),
+            Node::Container(container) => container.gather(gathering),
         }
     }
 

@@ -14,7 +14,7 @@
 //! Changes of small values cost one comparison. A core that runs a command on another core's keys may miss a big key that the
 //! command makes, if it has a full list of bigger ones.
 
-use crate::cursor::{Cursor, PREFIX_BITS};
+use crate::cursor::Cursor;
 use crate::keyspace::{follow_swap, Keyspace};
 use crate::place::{hash, Place};
 use crate::record::Record;
@@ -145,19 +145,9 @@ impl Keyspace {
     }
 
     /// Returns the record at a place.
-    fn record_at(&self, db: u16, place: Place) -> Option<Record> {
-        let (seed, mut found) = (self.setup().hash_seed, None);
-        self.table(db, place.slot)?.walk(
-            &|key| hash(seed, key),
-            place.hash >> (64 - PREFIX_BITS),
-            1,
-            |hash, record| {
-                if hash == place.hash {
-                    found = Some(record);
-                }
-            },
-        );
-        found
+    pub(crate) fn record_at(&self, db: u16, place: Place) -> Option<Record> {
+        let seed = self.setup().hash_seed;
+        self.table(db, place.slot)?.find_if(place.hash, |record| hash(seed, record.key()) == place.hash)
     }
 
     /// Returns the biggest keys, in any order.

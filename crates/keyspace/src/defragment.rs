@@ -10,14 +10,16 @@
 //!
 //! 1. A step is bounded: one segment, or a few chunks, at a time.
 //! 2. A round that gained little is not repeated before more memory is unused.
-//! 3. Records above [`MAX_SLAB`] lie in pages of the general allocator. When it wastes much, a round moves them, too
-//!    ([`Defragmenter::gather`]).
+//! 3. Boxed values lie in pages of the general allocator. When it wastes much, a round moves their blocks, too
+//!    ([`Defragmenter::gather`]). A large value takes many steps.
 
 use crate::database::{Database, GROUP};
 use crate::keyspace::Moves;
 use crate::memory::{Arena, Memory, MAX_SLAB};
+use crate::place::{hash, Place};
+use crate::table::MOVED_IN_A_STEP;
 use crate::value::Progress;
-use datatypes::gather::IsSparse;
+use datatypes::gather::{Gathering, IsSparse};
 use slot::{Slot, SLOT_COUNT};
 
 /// Chunks that one call looks at, except while it walks the tables.
@@ -26,6 +28,9 @@ const CHUNKS: usize = 64;
 const TRIM_COST: usize = 100;
 /// Pages are counted by how full they are, in this many levels.
 const LEVELS: usize = 64;
+
+/// The cost of finding a boxed value again, in steps.
+const FIND_COST: usize = 4;
 
 /// Rounds for large records that are left out at most, where they gain nothing.
 const MOST_SKIPPED: u32 = 120;
@@ -44,7 +49,14 @@ pub(crate) struct Defragmenter {
 #[derive(Default)]
 pub(crate) struct Round {
     slice: u8,
+    /// The seed of the keys' hash.
+    seed: u64,
     next: NextStep,
+    /// The keys of one segment whose boxed values are still to be gathered, and how far the last one is.
+    boxed: Vec<(usize, Place)>,
+    gathering: Option<Gathering>,
+    /// The bytes of boxed values that this round has moved, and what all of that has cost in bytes.
+    gathered: (usize, usize),
     /// Unused bytes that the last round left behind.
     left: usize,
     /// The same for the bytes of free pages.
@@ -53,7 +65,7 @@ pub(crate) struct Round {
     survey: Vec<[Occupied; LEVELS]>,
     /// For each class: which pages are to be evacuated.
     limits: Vec<Limit>,
-    /// Chunks of the heap that are to be evacuated.
+    /// Chunks of the heaps that are to be evacuated.
     heap: Vec<usize>,
     /// Whether free pages are to be given back, however few they are.
     is_asked: bool,
@@ -121,9 +133,9 @@ enum NextStep {
 type Tables<'a> = &'a mut [Option<Box<Database>>];
 
 impl Defragmenter {
-    pub fn new(slice: u8) -> Defragmenter {
+    pub fn new(slice: u8, seed: u64) -> Defragmenter {
         Defragmenter {
-            rounds: vec![Round { slice, ..Round::default() }],
+            rounds: vec![Round { slice, seed, ..Round::default() }],
             next_slice: 0,
             moves: Moves::default(),
         }
@@ -215,9 +227,15 @@ impl Round {
             NextStep::Survey(from) => self.survey(arena, from),
             NextStep::ChoosePages(from) => self.choose_pages(arena, from),
             NextStep::ChooseHeapChunks => match self.heap.pop() {
-                Some(index) => arena.heap.set_evacuation(index, true),
+                Some(number) => {
+                    let (heap, index) = arena.heap_chunk(number);
+                    heap.set_evacuation(index, true)
+                }
                 None => self.next = NextStep::MoveBlocks { db: 0, slot: 0, at: 0 },
             },
+            NextStep::MoveBlocks { .. } if !self.boxed.is_empty() => {
+                return self.gather_value(memory, tables, budget, home, progress)
+            }
             NextStep::MoveBlocks { db, slot, at } => {
                 memory.sparse = self.sparse;
                 let moves = self.move_blocks(memory, tables, (db, slot, at), budget, home, progress);
@@ -243,7 +261,7 @@ impl Round {
     /// Starts a round if enough memory is unused. Returns whether there is something to do.
     fn begin(&mut self, arena: &mut Arena) -> bool {
         self.sparse = self.gathers.take();
-        self.moves = Moves::default();
+        (self.moves, self.gathered) = Default::default();
         let ((resident, unused), least) = (arena.fragmentation(), arena.least_unused());
         let grown = unused > self.left + self.left / 4 + least;
         // A round that ran while keys were being deleted left more behind than it had to. So `left` shrinks little by
@@ -281,10 +299,12 @@ impl Round {
     }
 
     /// Decides after a round for large records how many are left out: more and more while they move less than one of a
-    /// hundred keys.
+    /// hundred keys, and next to nothing of boxed values.
     fn note_gain(&mut self) {
         let (moved, kept) = (self.moves.moved_keys, self.moves.kept_keys);
-        self.skipped = if moved * 100 < kept { (2 * self.skipped + 1).min(MOST_SKIPPED) } else { 0 };
+        let is_in_vain =
+            moved * 100 <= kept && self.gathered.0 * 20 <= self.gathered.1 + kept as usize * MOVED_IN_A_STEP;
+        self.skipped = if is_in_vain { (2 * self.skipped + 1).min(MOST_SKIPPED) } else { 0 };
         self.skips = self.skipped;
     }
 
@@ -317,28 +337,67 @@ impl Round {
         chosen.into_iter().for_each(|(page, class)| arena.slab.evacuate(page, class));
         self.next = NextStep::ChoosePages(from + CHUNKS);
         if from + CHUNKS >= arena.slab.chunks() {
-            self.heap = arena.heap.sparse_chunks();
+            self.heap = arena.sparse_heap_chunks();
             self.next = NextStep::ChooseHeapChunks;
         }
     }
 
     /// Lets pages and chunks that could not be emptied be allocated from again. The numbers count the chunks of the
-    /// slab first, then those of the heap.
+    /// slab first, then those of the heaps.
     fn end_evacuation(&mut self, arena: &mut Arena, from: usize) {
         let slab = arena.slab.chunks();
         let end = if from < slab { (from + CHUNKS).min(slab) } else { from + 1 };
         for index in from..end {
             match index.checked_sub(slab) {
                 None => arena.slab.end_evacuation(index),
-                Some(index) => arena.heap.set_evacuation(index, false),
+                Some(number) => {
+                    let (heap, index) = arena.heap_chunk(number);
+                    heap.set_evacuation(index, false)
+                }
             }
         }
-        // A chunk that the slab gets meanwhile moves the heap's numbers up by one. It is not being evacuated, so
+        // A chunk that the slab gets meanwhile moves the heaps' numbers up by one. It is not being evacuated, so
         // nothing is left out. No chunk goes meanwhile.
-        self.next = match end >= slab + arena.heap.chunks() {
+        self.next = match end >= slab + arena.heap_chunks() {
             true => NextStep::Trim,
             false => NextStep::EndEvacuation(end),
         };
+    }
+
+    /// Goes on with the last of the boxed values that the walk has met. One that is gone or away is left out.
+    fn gather_value(
+        &mut self,
+        memory: &mut Memory,
+        tables: Tables<'_>,
+        budget: usize,
+        home: impl Fn(Slot) -> bool,
+        progress: &mut Progress,
+    ) -> Moves {
+        let (mut moves, mut is_over) = (Moves::default(), true);
+        let (Some(&(db, place)), Some(is_sparse)) = (self.boxed.last(), self.sparse) else {
+            unreachable!("the walk has met one")
+        };
+        let table = tables[db]
+            .as_ref()
+            .filter(|_| home(place.slot))
+            .map(|database| &database.slots[place.slot.index()]);
+        if let Some(record) = table
+            .and_then(|table| table.find_if(place.hash, |record| hash(self.seed, record.key()) == place.hash))
+        {
+            let gathering = self.gathering.get_or_insert_with(|| Gathering::new(is_sparse));
+            let bytes = (budget - progress.steps).saturating_mul(MOVED_IN_A_STEP);
+            is_over =
+                gathering.step(bytes, |gathering| record.gather_value(memory.of(place.slot), gathering));
+            progress.steps += gathering.cost / MOVED_IN_A_STEP;
+            self.gathered = (self.gathered.0 + gathering.moved, self.gathered.1 + gathering.cost);
+            moves.count(gathering.moved > 0);
+        }
+        progress.steps += FIND_COST;
+        if is_over {
+            self.boxed.pop();
+            self.gathering = None;
+        }
+        moves
     }
 
     /// Walks over the tables and moves blocks out of the chosen pages and chunks.
@@ -352,7 +411,7 @@ impl Round {
         progress: &mut Progress,
     ) -> Moves {
         let mut moves = Moves::default();
-        while progress.steps < budget {
+        while progress.steps < budget && self.boxed.is_empty() {
             let Some(database) = tables.get_mut(db) else {
                 self.next = NextStep::EndEvacuation(0);
                 return moves;
@@ -369,7 +428,11 @@ impl Round {
                 database.slots.get_mut(slot).filter(|table| table.keys > 0 && home(number))
             {
                 let before = moves.moved;
-                let (next, looked_at) = table.relocate(memory.of(number), at, &mut moves);
+                let (next, looked_at) = table.relocate(memory.of(number), at, &mut moves, |record| {
+                    if self.sparse.is_some() {
+                        self.boxed.push((db, Place { slot: number, hash: hash(self.seed, record.key()) }));
+                    }
+                });
                 progress.steps += looked_at;
                 progress.changed += (moves.moved - before) as usize;
                 at = next;

@@ -92,7 +92,7 @@ impl<T: Collection> Edit<'_, T> {
     }
 
     fn put_back(&mut self) -> Stored {
-        let Some(value) = self.value.take() else { return Stored::Unchanged };
+        let Some(mut value) = self.value.take() else { return Stored::Unchanged };
         let record = self.spot.record;
         if self.changed && value.is_gone() {
             return match record {
@@ -102,6 +102,9 @@ impl<T: Collection> Edit<'_, T> {
                 }
                 None => Stored::Unchanged,
             };
+        }
+        if self.changed {
+            value.tidy();
         }
         match (value.into_parts(), record) {
             (Parts::Large(large), Some(record)) if record.is_boxed() => {

@@ -1,11 +1,10 @@
 //! A key and its value, as found in the table. `record.rs` reads the key and the value themselves.
 
 use crate::keyspace::Keyspace;
-use crate::memory::MAX_SLAB;
+use crate::memory::block_of;
 use crate::record::{buffer_memory, Record};
 use crate::value::{AccessClock, OwnedRecord, OwnedValue, ValueRef, ValueType};
 use datatypes::extension::ExtensionRef;
-use datatypes::footprint::allocated;
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
 use datatypes::set::SetRef;
@@ -91,10 +90,6 @@ impl Entry<'_> {
             ValueRef::Extension(ExtensionRef::Large(boxed)) => boxed.memory(),
             _ => 0,
         };
-        let block = match self.record.size() {
-            size @ ..=MAX_SLAB => size.next_multiple_of(8),
-            size => allocated(size),
-        };
-        block + boxed + 10
+        block_of(self.record.size()) + boxed + 10
     }
 }

@@ -9,7 +9,7 @@
 
 use crate::chunk::give_back_within;
 use crate::memory::MemoryId;
-use crate::record::{Boxed, MOST_GATHERED};
+use crate::record::Boxed;
 use crate::removed::{Removed, RemovedTable};
 use crate::reuse::Reusable;
 use crate::table::Table;
@@ -20,6 +20,8 @@ use std::sync::Arc;
 
 /// A buffer up to this size is freed at once, a larger one in steps.
 pub(crate) const HUGE: usize = 1 << 20;
+/// The pages of a longer buffer can be given back when it is freed.
+const LONG: usize = 64 << 10;
 /// Collections up to this size are freed at once.
 const FREE_AT_ONCE: usize = 64 << 10;
 /// Streams of more nodes are not: each node is a block of its own, however small. Redis has the same limit.
@@ -109,7 +111,7 @@ impl Garbage {
     pub fn discard(&mut self, boxed: Option<Boxed>) {
         match boxed {
             Some(Boxed::Buffer(buffer)) if buffer.capacity() > HUGE => self.discard_huge(buffer),
-            Some(Boxed::Buffer(buffer)) if self.is_thrifty && buffer.len() > MOST_GATHERED => {
+            Some(Boxed::Buffer(buffer)) if self.is_thrifty && buffer.len() > LONG => {
                 if let Some(mut buffer) = Arc::into_inner(buffer) {
                     buffer.clear();
                     give_back_within(&mut buffer, 0, HUGE);

@@ -65,7 +65,7 @@ pub struct MemoryUse {
     pub records: i64,
     /// Bytes of segments and nodes.
     pub tables: i64,
-    /// Bytes of values and records outside the slab.
+    /// Bytes of values and records in the general allocator.
     pub large: i64,
     /// Bytes taken from the system for records and tables and not given back.
     pub mapped: i64,
@@ -178,7 +178,7 @@ impl Keyspace {
             expiry_walk: ExpiryWalk::default(),
             replacements: 0,
             eviction_sample: Sample::default(),
-            defragmenter: Defragmenter::new(setup.core),
+            defragmenter: Defragmenter::new(setup.core, setup.hash_seed),
             stats: Stats::default(),
             expired: Vec::new(),
             random: setup.hash_seed ^ u64::from(setup.core) << 56,

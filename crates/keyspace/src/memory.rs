@@ -2,11 +2,11 @@
 //!
 //! ```text
 //!     Slab      blocks for records of up to 512 bytes              (memory/slab.rs)
-//!     Heap      blocks for the segments and nodes of tables        (memory/heap.rs)
+//!     Heap      one for records of up to 17 KB, one for tables     (memory/heap.rs)
 //!     Larger records and large values come from the general allocator.
 //! ```
 //!
-//! Slab and heap take memory from the system in chunks of 2 MB (`chunk.rs`).
+//! Slab and heaps take memory from the system in chunks of 2 MB (`chunk.rs`).
 //!
 //! Rule R11 of the architecture holds here.
 //!
@@ -27,7 +27,7 @@ mod node;
 mod slab;
 
 pub(crate) use arena::Arena;
-pub(crate) use heap::{Heap, GRANULE};
+pub(crate) use heap::{Heap, Holds, GRANULE, MAX_HEAP};
 pub(crate) use node::MemoryId;
 pub use node::NodeMemory;
 pub(crate) use slab::{Slab, MAX_SLAB};
@@ -122,6 +122,22 @@ pub(crate) struct Memory {
 #[inline(always)]
 fn row_of(slot: Slot) -> usize {
     slot.index() / SLOTS_IN_A_ROW % ROWS
+}
+
+/// Returns the bytes that a record of this size takes.
+#[inline]
+pub(crate) fn block_of(size: usize) -> usize {
+    match size {
+        _ if size <= MAX_SLAB => size.next_multiple_of(8),
+        _ if size <= MAX_HEAP => (heap::FRONT + size).next_multiple_of(heap::RECORD_GRANULE),
+        _ => allocated(size),
+    }
+}
+
+/// Returns whether a block that was allocated for a record of one size can be freed as that of the other.
+#[inline]
+pub(crate) fn same_block(a: usize, b: usize) -> bool {
+    a == b || a.max(b) <= MAX_HEAP && block_of(a) == block_of(b)
 }
 
 fn large_layout(size: usize) -> Layout {
@@ -248,10 +264,13 @@ impl Memory {
     /// `block` is a live record's.
     #[inline]
     pub(crate) unsafe fn should_move(&self, block: NonNull<u8>, size: usize) -> bool {
-        match size > MAX_SLAB {
-            true => self.sparse.is_some_and(|is_sparse| is_sparse(block)),
-            // SAFETY: records of this size are in a slab.
-            false => self.current_arena().is_some_and(|arena| unsafe { arena.slab.should_move(block) }),
+        // SAFETY: the size tells where a record lies.
+        match size {
+            _ if size <= MAX_SLAB => {
+                self.current_arena().is_some_and(|arena| unsafe { arena.slab.should_move(block) })
+            }
+            _ if size <= MAX_HEAP => unsafe { self.should_move_block(block) },
+            _ => self.sparse.is_some_and(|is_sparse| is_sparse(block)),
         }
     }
 
@@ -261,7 +280,8 @@ impl Memory {
     /// `block` is in use.
     pub(crate) unsafe fn should_move_block(&self, block: NonNull<u8>) -> bool {
         // SAFETY: the caller's promise.
-        self.current_arena().is_some_and(|arena| unsafe { arena.heap.should_move(block) })
+        self.current_arena()
+            .is_some_and(|arena| unsafe { arena.heaps[heap::owner_of(block).1 as usize].should_move(block) })
     }
 
     #[inline]
@@ -271,7 +291,8 @@ impl Memory {
 
     pub(crate) fn usage(&self) -> MemoryUse {
         let sum = |of: fn(&Arena) -> i64| self.arenas.iter().flatten().map(|arena| of(arena)).sum::<i64>();
-        let (records, tables) = (sum(|arena| arena.slab.used), sum(|arena| arena.heap.used));
+        let records = sum(|arena| arena.slab.used + arena.heaps[Holds::Records as usize].used);
+        let tables = sum(|arena| arena.heaps[Holds::Tables as usize].used);
         let (large, mapped) = (self.used - records - tables, sum(|arena| arena.mapped() as i64));
         MemoryUse { used: self.used, records, tables, large, mapped, unused: mapped - records - tables }
     }
@@ -287,7 +308,7 @@ impl Memory {
         (self.spare, self.is_chunk_asked) = ((self.slices != 0).then_some(chunk), false);
     }
 
-    /// Counts bytes outside the slab that a value or a record takes.
+    /// Counts bytes outside the arenas that a value or a record takes.
     #[inline(always)]
     pub(crate) fn add_large(&mut self, bytes: i64) {
         self.count_large(bytes);
@@ -352,8 +373,14 @@ impl Memory {
         arena.slab.alloc(size, &mut self.spare)
     }
 
-    #[cold]
+    #[inline(never)]
     fn alloc_large(&mut self, size: usize) -> NonNull<u8> {
+        if size <= MAX_HEAP {
+            let bytes = block_of(size);
+            self.grown = self.grown.max(bytes as i64);
+            // SAFETY: the block has the heap's front, and `size` bytes behind it.
+            return unsafe { self.alloc_in(Holds::Records, bytes / heap::RECORD_GRANULE).add(heap::FRONT) };
+        }
         self.add_large(allocated(size) as i64);
         let layout = large_layout(size);
         // SAFETY: the layout is not empty.
@@ -369,10 +396,12 @@ impl Memory {
     pub(crate) unsafe fn free_record(&mut self, block: NonNull<u8>, size: usize) {
         // SAFETY: the caller's promise.
         unsafe {
-            if size > MAX_SLAB {
+            if size > MAX_HEAP {
                 self.count_large(-(allocated(size) as i64));
-                dealloc(block.as_ptr(), large_layout(size));
-                return;
+                return dealloc(block.as_ptr(), large_layout(size));
+            }
+            if size > MAX_SLAB {
+                return self.free_block(block.sub(heap::FRONT));
             }
             let owner = slab::owner_of(block);
             if let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) {
@@ -387,29 +416,36 @@ impl Memory {
         }
     }
 
-    /// Returns a block of the heap, of `granules` and not initialised. Its first eight bytes are the heap's.
+    /// Returns a block for a table, of `granules` and not initialised. Its first eight bytes are the heap's.
     pub(crate) fn alloc_block(&mut self, granules: usize) -> NonNull<u8> {
-        let owner = self.owner_for(self.slot);
-        let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) else {
-            return self.in_common(move |arena| arena.heap.alloc(granules, &mut None));
-        };
-        self.used += (granules * GRANULE) as i64;
-        arena.heap.alloc(granules, &mut self.spare)
+        self.alloc_in(Holds::Tables, granules)
     }
 
-    /// Frees a block of the heap.
+    fn alloc_in(&mut self, holds: Holds, granules: usize) -> NonNull<u8> {
+        let owner = self.owner_for(self.slot);
+        let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) else {
+            return self.in_common(move |arena| arena.heap(holds).alloc(granules, &mut None));
+        };
+        let heap = arena.heap(holds);
+        let before = heap.used;
+        let block = heap.alloc(granules, &mut self.spare);
+        self.used += heap.used - before;
+        block
+    }
+
+    /// Frees a block of a heap.
     ///
     /// # Safety
-    /// `block` came from [`Memory::alloc_block`], of this or another core, is freed once and not used
+    /// `block` came from [`Memory::alloc_in`], of this or another core, is freed once and not used
     /// afterwards.
     pub(crate) unsafe fn free_block(&mut self, block: NonNull<u8>) {
         // SAFETY: the caller's promise. The link lies behind the first eight bytes, which are the owner's.
         unsafe {
-            let owner = heap::owner_of(block);
+            let (owner, holds) = heap::owner_of(block);
             if let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) {
-                self.used -= arena.heap.free(block);
+                self.used -= arena.heap(holds).free(block);
             } else if owner == COMMON {
-                self.in_common(move |arena| arena.heap.free(block));
+                self.in_common(move |arena| arena.heap(holds).free(block));
             } else {
                 let chain = self.foreign_chain(owner);
                 block.add(8).cast::<*mut u8>().write(chain.segments);
@@ -466,7 +502,7 @@ impl Memory {
                 while !chain.segments.is_null() && taken < budget {
                     let block = NonNull::new_unchecked(chain.segments);
                     chain.segments = block.add(8).cast::<*mut u8>().read();
-                    self.used -= self.arena(chain.owner).heap.free(block);
+                    self.used -= self.arena(chain.owner).heap(heap::owner_of(block).1).free(block);
                     taken += 1;
                 }
             }
@@ -522,13 +558,15 @@ mod tests {
         // SAFETY: each block is freed once.
         unsafe {
             for _ in 0..10 {
-                let (record, block) = (theirs.alloc_record(40), theirs.alloc_block(2));
+                let (record, block, larger) =
+                    (theirs.alloc_record(40), theirs.alloc_block(2), theirs.alloc_record(600));
+                ours.free_record(larger, 600);
                 ours.free_record(record, 40);
                 ours.free_block(block);
             }
         }
         assert_eq!((ours.usage().records, ours.usage().tables), (0, 0));
-        assert_eq!((theirs.usage().records, theirs.usage().tables), (400, 1280));
+        assert_eq!((theirs.usage().records, theirs.usage().tables), (400 + 6080, 1280));
         let chains: Vec<FreeChain> = ours.take_foreign().collect();
         assert_eq!(chains.len(), 1);
         for chain in chains {

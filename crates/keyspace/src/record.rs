@@ -21,13 +21,13 @@
 #![allow(unsafe_code)]
 
 use crate::entry::Entry;
-use crate::memory::{Memory, MAX_SLAB};
+use crate::memory::{same_block, Memory};
 use crate::value::{AccessClock, Form, NewValue, OwnedValue, StrRef, ValueRef, INLINE_MAX};
 use crate::volatile::Volatility;
 use datatypes::collection::{Large, Parts, ValueType};
 use datatypes::extension::ExtensionRef;
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::{gather, IsSparse};
+use datatypes::gather::Gathering;
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
 use datatypes::set::SetRef;
@@ -57,11 +57,6 @@ const INLINE_FRONT: usize = 4;
 const HITS: usize = 4;
 const BOXED_FRONT: usize = 16;
 const EXPIRY: usize = 8;
-
-/// Collections of more bytes stay in the pages where they are, and longer strings are moved only a few at a time.
-pub(crate) const MOST_GATHERED: usize = 64 << 10;
-/// Longer strings share their page with no other block.
-const LONGEST_GATHERED: usize = 512 << 10;
 
 /// The offsets and lengths of a record's parts.
 struct Offsets {
@@ -158,11 +153,6 @@ impl Draft<'_> {
         let value = self.inline().len();
         INLINE_FRONT + expiry + key + varint_len(value) + value
     }
-}
-
-/// Returns whether records of these sizes lie in blocks of the same size.
-pub(crate) fn same_block(a: usize, b: usize) -> bool {
-    a == b || (a <= MAX_SLAB && b <= MAX_SLAB && a.div_ceil(8) == b.div_ceil(8))
 }
 
 impl Unlinked {
@@ -636,26 +626,19 @@ impl Record {
         }
     }
 
-    /// Moves the blocks of a boxed value out of sparse pages, unless it is so large that clients would notice. Returns how many
-    /// bytes were moved. Long strings are moved only if the caller `has_time`.
-    pub(crate) fn gather_value(self, memory: &mut Memory, is_sparse: IsSparse, has_time: bool) -> usize {
-        if !self.is_boxed() {
-            return 0;
-        }
-        let Some(mut boxed) = self.take_box(self.value_type(), memory) else { return 0 };
-        let longest = if has_time { LONGEST_GATHERED } else { MOST_GATHERED };
-        let moved = match &mut boxed {
-            Boxed::Large(large) if large.memory() <= MOST_GATHERED => large.gather(is_sparse),
+    /// Shows the blocks of a boxed value to a gathering.
+    pub(crate) fn gather_value(self, memory: &mut Memory, gathering: &mut Gathering) {
+        let Some(mut boxed) = self.take_box(self.value_type(), memory) else { return };
+        match &mut boxed {
+            Boxed::Large(large) => large.gather(gathering),
             // A reply that is being sent may share the buffer.
-            Boxed::Buffer(buffer) if buffer.len() <= longest => {
-                Arc::get_mut(buffer).map_or(0, |buffer| gather(buffer, is_sparse))
+            Boxed::Buffer(buffer) => {
+                Arc::get_mut(buffer).into_iter().for_each(|buffer| gathering.block(buffer))
             }
-            _ => 0,
-        };
+        }
         memory.count_large(boxed.memory());
         // SAFETY: `take_box` has left null in the field of this type.
         unsafe { self.put_box(boxed) };
-        moved
     }
 
     /// Returns the pointer, which has 48 bits.

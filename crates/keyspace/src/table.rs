@@ -23,7 +23,7 @@
 mod segment;
 
 use crate::keyspace::Moves;
-use crate::memory::{Memory, GRANULE, MAX_SLAB};
+use crate::memory::{Memory, GRANULE};
 use crate::place::are_equal;
 use crate::record::{Record, Unlinked};
 use crate::volatile::PartlyVolatile;
@@ -191,12 +191,8 @@ pub(crate) struct Table {
 // SAFETY: the memory to which a table refers belongs to the core that holds the table (rule R5).
 unsafe impl Send for Table {}
 
-/// What it costs to ask whether a large value should move, in steps of [`Table::relocate`], and how many of its bytes are moved
-/// in one step.
-const STEPS_FOR_VALUE: usize = 12;
-const GATHERED_IN_A_STEP: usize = 16;
-/// After so many steps in one segment, its other long strings wait for the next round.
-const STEPS_FOR_LONG_STRINGS: usize = (2 << 20) / GATHERED_IN_A_STEP;
+/// How many bytes are moved in the time of one step of [`Table::relocate`].
+pub(crate) const MOVED_IN_A_STEP: usize = 32;
 
 /// Computes the hash of a record's key, for splits and cursors.
 pub(crate) type Rehash<'a> = &'a dyn Fn(&[u8]) -> u64;
@@ -273,10 +269,16 @@ impl Table {
     /// Returns the record of a key.
     #[inline]
     pub fn find(&self, hash: u64, key: &[u8]) -> Option<Record> {
+        self.find_if(hash, |record| are_equal(record.key(), key))
+    }
+
+    /// Returns the record that `is_meant` accepts, among those that may have this hash.
+    #[inline(always)]
+    pub fn find_if(&self, hash: u64, is_meant: impl Fn(Record) -> bool) -> Option<Record> {
         let segment = self.segment(hash)?;
         let mut found = None;
         segment.find(segment.tag(hash), |record| {
-            let is_it = are_equal(record.key(), key);
+            let is_it = is_meant(record);
             if is_it {
                 found = Some(record);
             }
@@ -552,8 +554,14 @@ impl Table {
 
     /// Moves the segment at `from`, a hash prefix, and its records, as far as they lie in memory that is being
     /// evacuated or belongs to another core. Adds them to `moves`. Returns the prefix at which to go on, and the cost: a step
-    /// for each entry that was looked at, and more for large ones.
-    pub fn relocate(&mut self, memory: &mut Memory, from: u64, moves: &mut Moves) -> (u64, usize) {
+    /// for each entry that was looked at, and more for those that were moved. `boxed` sees the records that have a boxed value.
+    pub fn relocate(
+        &mut self,
+        memory: &mut Memory,
+        from: u64,
+        moves: &mut Moves,
+        mut boxed: impl FnMut(Record),
+    ) -> (u64, usize) {
         let hash = from << (64 - PREFIX_BITS);
         let (mut place, mut rest): (*mut u64, u64) = (&mut self.root, hash);
         // SAFETY: as in `deepen`.
@@ -580,16 +588,14 @@ impl Table {
         for at in 0..segment.total() {
             segment.prefetch_record(at + PREFETCHED);
             let Some(record) = segment.record(at) else { continue };
-            let (mut gathered, is_large) = (0, record.is_boxed() || record.size() > MAX_SLAB);
-            if let Some(is_sparse) = memory.sparse.filter(|_| is_large) {
-                gathered = record.gather_value(memory, is_sparse, steps < STEPS_FOR_LONG_STRINGS);
-                steps += STEPS_FOR_VALUE + gathered / GATHERED_IN_A_STEP;
+            if record.is_boxed() {
+                boxed(record);
             }
             // SAFETY: the entry gets the new record below.
             let moved = unsafe { record.relocate(memory) };
-            moves.count_key(moved.is_some() || gathered > 0);
+            moves.count_key(moved.is_some());
             if let Some(new) = moved {
-                steps += new.size() / GATHERED_IN_A_STEP;
+                steps += 1 + new.size() / MOVED_IN_A_STEP;
                 segment.set(at, u64::from(tag_of(segment.get(at))) << 48 | new.to_bits());
             }
         }
@@ -659,9 +665,9 @@ mod tests {
                 add(&mut memory, &mut table, hash);
             }
             assert!(
-                memory.arena(0).heap.used < 40 * count as i64 + 20_000,
+                memory.arena(0).heaps[0].used < 40 * count as i64 + 20_000,
                 "{} bytes, {shared} bits",
-                memory.arena(0).heap.used
+                memory.arena(0).heaps[0].used
             );
             let mut walked = Vec::new();
             let mut at = 0;
@@ -686,7 +692,7 @@ mod tests {
                 drop(record.free(memory));
             }) {}
             assert_eq!(left, hashes.len().div_ceil(3));
-            assert_eq!((memory.arena(0).heap.used, memory.arena(0).slab.used), (0, 0));
+            assert_eq!((memory.arena(0).heaps[0].used, memory.arena(0).slab.used), (0, 0));
         }
     }
 
@@ -698,20 +704,20 @@ mod tests {
         let filler = memory.alloc_block(30_000);
         let hashes: Vec<u64> = (0..1500).map(|n: u64| n.wrapping_mul(0x9e37_79b9_7f4a_7c15)).collect();
         hashes.iter().for_each(|&hash| add(&mut memory, &mut table, hash));
-        assert_eq!(memory.arena(0).heap.chunks(), 1);
+        assert_eq!(memory.arena(0).heaps[0].chunks(), 1);
         let another = memory.alloc_block(30_000);
-        assert_eq!(memory.arena(0).heap.chunks(), 2);
-        memory.arena(0).heap.set_evacuation(0, true);
+        assert_eq!(memory.arena(0).heaps[0].chunks(), 2);
+        memory.arena(0).heaps[0].set_evacuation(0, true);
         let (mut at, mut moves) = (0, Moves::default());
         while at >> PREFIX_BITS == 0 {
-            at = table.relocate(&mut memory, at, &mut moves).0;
+            at = table.relocate(&mut memory, at, &mut moves, |_| ()).0;
         }
         assert!(moves.moved > 2, "{moves:?}");
         assert_eq!((moves.moved_keys, moves.kept_keys), (0, hashes.len() as u64), "records lie in the slab");
         // SAFETY: it came from there, and nothing was in it.
         unsafe { memory.free_block(filler) };
         let mut before = memory.usage().mapped;
-        memory.arena(0).heap.set_evacuation(0, false);
+        memory.arena(0).heaps[0].set_evacuation(0, false);
         while memory.arena(0).trim_step().is_some() {}
         before -= memory.usage().mapped;
         assert!(before > 30_000 * GRANULE as i64, "the first chunk is unmapped");
@@ -719,6 +725,6 @@ mod tests {
         while table.drop_segment(&mut memory, |memory, record| drop(record.free(memory))) {}
         // SAFETY: as above.
         unsafe { memory.free_block(another) };
-        assert_eq!((memory.arena(0).heap.used, memory.arena(0).slab.used), (0, 0));
+        assert_eq!((memory.arena(0).heaps[0].used, memory.arena(0).slab.used), (0, 0));
     }
 }

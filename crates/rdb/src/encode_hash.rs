@@ -22,7 +22,7 @@ pub(crate) fn kind_of(hash: HashRef<'_>, times: Times) -> u8 {
     match (hash, times) {
         (HashRef::Listpack(_), _) => kind::HASH_LISTPACK,
         (HashRef::ListpackEx(_), Times::Since(_)) => kind::HASH_EXPIRING_LISTPACK,
-        (HashRef::Large(_), Times::Since(_)) => kind::HASH_EXPIRING,
+        (_, Times::Since(_)) => kind::HASH_EXPIRING,
         (_, Times::Behind) => kind::HASH_OF_VALKEY,
         (_, Times::Absent) => kind::HASH,
     }

@@ -1,13 +1,12 @@
 //! The arrays of sketches: plain bytes in the layout of RDB, so that storing a sketch copies nothing.
 
 use crate::{Refused, Room};
-use datatypes::gather::IsSparse;
 
 /// The most bytes of an array that is made here.
 pub const MAX_ARRAY: usize = 512 << 20;
 
-/// Larger arrays have their pages to themselves, so moving them gains nothing.
-const MOST_MOVED: usize = 512 << 10;
+/// Larger arrays have their pages to themselves.
+const MOST_SHARING: usize = 512 << 10;
 
 /// An array of this size is freed at once. To shrink it further, the allocator might copy it.
 const FREED_WHOLE: usize = 8 << 20;
@@ -30,7 +29,7 @@ pub(crate) fn zeroed(len: usize, room: Room<'_>) -> Result<Vec<u8>, Refused> {
     let mut trial = Vec::<u8>::new();
     trial.try_reserve_exact(len).map_err(|_| Refused::NoMemory)?;
     let mut trial = std::hint::black_box(trial);
-    if len <= MOST_MOVED {
+    if len <= MOST_SHARING {
         // The allocator would clear all of a block of the next size, and so touch pages that nobody counts.
         trial.resize(len, 0);
         return Ok(trial);
@@ -43,14 +42,6 @@ pub(crate) fn zeroed(len: usize, room: Room<'_>) -> Result<Vec<u8>, Refused> {
 pub(crate) fn loaded(mut array: Vec<u8>) -> Vec<u8> {
     array.shrink_to_fit();
     array
-}
-
-/// Moves a vector out of a sparse page, unless it is large. Returns how many bytes it has moved.
-pub(crate) fn gather<T>(vector: &mut Vec<T>, is_sparse: IsSparse) -> usize {
-    match vector.capacity() * size_of::<T>() {
-        0..=MOST_MOVED => datatypes::gather::gather(vector, is_sparse),
-        _ => 0,
-    }
 }
 
 /// Frees about `steps` pieces of the arrays. Returns whether all of them are empty.

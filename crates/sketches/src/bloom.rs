@@ -16,7 +16,7 @@
 use crate::{array, math, murmur, raise, require, Refused, Room, MAX_ARRAY, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::IsSparse;
+use datatypes::gather::Gathering;
 
 /// The type.
 pub static KIND: Kind =
@@ -369,9 +369,9 @@ impl Value for Bloom {
         format!("Bloom filter\nitems: {items}\ncapacity: {capacity}\nsub-filters: {filters}").into()
     }
 
-    fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        let bitmaps = self.filters.iter_mut().map(|filter| array::gather(&mut filter.bitmap, is_sparse));
-        bitmaps.sum::<usize>() + array::gather(&mut self.filters, is_sparse)
+    fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.filters);
+        gathering.each(&mut self.filters, |filter, gathering| gathering.block(&mut filter.bitmap));
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

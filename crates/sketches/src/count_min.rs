@@ -11,7 +11,7 @@
 use crate::{array, math, murmur, raise, require, Refused, Room, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::IsSparse;
+use datatypes::gather::Gathering;
 
 /// The type.
 pub static KIND: Kind =
@@ -184,8 +184,8 @@ impl Value for CountMin {
             .into()
     }
 
-    fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        array::gather(&mut self.counters, is_sparse)
+    fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.counters);
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

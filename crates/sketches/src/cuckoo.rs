@@ -19,7 +19,7 @@
 use crate::{array, murmur, raise, require, Refused, Room, MAX_ARRAY, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::IsSparse;
+use datatypes::gather::Gathering;
 use table::{Item, Table};
 
 mod table;
@@ -350,9 +350,9 @@ impl Value for Cuckoo {
         format!("Cuckoo filter\nitems: {items}\ncapacity: {cells}\nsub-filters: {filters}").into()
     }
 
-    fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        let cells = self.filters.iter_mut().map(|filter| array::gather(&mut filter.cells, is_sparse));
-        cells.sum::<usize>() + array::gather(&mut self.filters, is_sparse)
+    fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.filters);
+        gathering.each(&mut self.filters, |filter, gathering| gathering.block(&mut filter.cells));
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

@@ -15,10 +15,10 @@
 //!
 //! Not here: the estimates (`t_digest/estimate.rs`).
 
-use crate::{array, math, raise, require, Refused, Room, MAX_TOTAL};
+use crate::{math, raise, require, Refused, Room, MAX_TOTAL};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::IsSparse;
+use datatypes::gather::Gathering;
 
 mod estimate;
 
@@ -327,8 +327,8 @@ impl Value for TDigest {
         text.into()
     }
 
-    fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        array::gather(&mut self.centroids, is_sparse)
+    fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.centroids);
     }
 
     fn dismantle(&mut self, _steps: usize) -> bool {

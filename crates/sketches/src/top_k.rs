@@ -18,7 +18,7 @@
 use crate::{array, murmur, require, Refused, Room};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::IsSparse;
+use datatypes::gather::Gathering;
 use decay::{Dice, Worn};
 
 mod decay;
@@ -294,15 +294,10 @@ impl Value for TopK {
         text
     }
 
-    fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        let mut moved =
-            array::gather(&mut self.buckets, is_sparse) + array::gather(&mut self.heap, is_sparse);
-        for entry in &mut self.heap {
-            let mut name = std::mem::take(&mut entry.stored_name).into_vec();
-            moved += array::gather(&mut name, is_sparse);
-            entry.stored_name = name.into();
-        }
-        moved
+    fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.buckets);
+        gathering.block(&mut self.heap);
+        gathering.each(&mut self.heap, |entry, gathering| gathering.slice(&mut entry.stored_name));
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

@@ -21,7 +21,7 @@ pub(crate) use journal::Change;
 pub(crate) use search::Near;
 
 use crate::rows::{copy_with_capacity, Rows};
-use datatypes::gather::{gather, IsSparse};
+use datatypes::gather::Gathering;
 use std::collections::BTreeSet;
 
 /// The highest level of a node.
@@ -161,10 +161,15 @@ impl<D: Measure> Graph<D> {
         self.rows.swap_remove_row(at);
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        let links: usize = (0..self.len() as u32).map(|at| gather(&mut self.nodes[at].base, is_sparse)).sum();
-        links + self.rows.gather(is_sparse) + self.nodes.gather(is_sparse)
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.parts(3, |part, gathering| match part {
+            0 => {
+                gathering.parts(self.len(), |at, gathering| gathering.block(&mut self.nodes[at as u32].base))
+            }
+            1 => self.rows.gather(gathering),
+            _ => self.nodes.gather(gathering),
+        });
     }
 
     /// Frees about `steps` pieces of 4 KB. Returns whether nothing is left. The graph can only be dropped afterwards.

@@ -3,7 +3,7 @@
 //! 1. Rows have the positions from 0 to `len`, without holes. A removal moves the last row into the hole.
 //! 2. A chunk has a power of two of rows. Only the last chunk is not full: it doubles and halves, and no other chunk is copied.
 
-use datatypes::gather::{gather, IsSparse};
+use datatypes::gather::Gathering;
 
 /// The most bytes of a chunk, unless a single row has more.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -89,9 +89,9 @@ impl<T> Rows<T> {
         self.chunks.is_empty()
     }
 
-    /// Moves the chunks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.chunks.iter_mut().map(|chunk| gather(chunk, is_sparse)).sum()
+    /// Moves the chunks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.each(&mut self.chunks, |chunk, gathering| gathering.block(chunk));
     }
 
     /// Undoes [`Rows::swap_remove`].

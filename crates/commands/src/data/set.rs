@@ -147,7 +147,7 @@ fn announces_large(set: SetRef, count: usize, limits: &Limits) -> bool {
     match set {
         SetRef::Intset(_) => count > limits.intset_entries,
         SetRef::Listpack(_) => count > limits.listpack_entries,
-        SetRef::Large(_) => false,
+        SetRef::Flat(_) | SetRef::Large(_) => false,
     }
 }
 

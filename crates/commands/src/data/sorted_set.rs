@@ -380,7 +380,7 @@ fn zscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     // Redis replies with the text in a listpack, but prints the scores of a skiplist in another format.
     let write: fn(f64, &mut Vec<u8>) = match set {
         SortedSetRef::Listpack(_) => format_score,
-        SortedSetRef::Large(_) => format_17_digits,
+        SortedSetRef::Flat(_) | SortedSetRef::Large(_) => format_17_digits,
     };
     let mut text = Vec::new();
     let next = set.scan(cursor, options.count, &mut |item, score| {

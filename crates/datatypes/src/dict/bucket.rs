@@ -16,7 +16,7 @@
 
 use super::long::Longs;
 use crate::footprint::allocated;
-use crate::gather::{gather, IsSparse};
+use crate::gather::Gathering;
 
 const FRONT: usize = 4;
 const ROOM_STEP: usize = 8;
@@ -133,9 +133,9 @@ impl Bucket {
         self.block.capacity()
     }
 
-    /// Moves the block if it lies in a sparse page. Returns how many bytes it has moved.
-    pub(super) fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        gather(&mut self.block, is_sparse)
+    /// Moves the block if it lies in a sparse page.
+    pub(super) fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.block)
     }
 
     /// Returns whether a new entry should be a long one.

@@ -9,7 +9,7 @@
 //! freed before the last entry is removed, because the numbers in buckets would have to change.
 
 use crate::footprint::{allocated, of_vector};
-use crate::gather::{gather, gather_slice, IsSparse};
+use crate::gather::Gathering;
 use std::mem;
 
 const PAGE: usize = 256;
@@ -51,18 +51,16 @@ impl Longs {
         Longs { pages: Vec::new(), free: NONE, used: 0, bytes: 0 }
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub(crate) fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        let mut moved = 0;
-        for page in &mut self.pages {
-            moved += gather(page, is_sparse);
-            for slot in page {
+    /// Moves the blocks that lie in sparse pages.
+    pub(crate) fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.each(&mut self.pages, |page, gathering| {
+            gathering.block(page);
+            gathering.each(page, |slot, gathering| {
                 if let Slot::Used(block) = slot {
-                    moved += gather_slice(block, is_sparse);
+                    gathering.slice(block);
                 }
-            }
-        }
-        moved
+            });
+        });
     }
 
     fn block(&self, number: u32) -> &[u8] {
@@ -146,6 +144,11 @@ impl Longs {
         if self.used == 0 {
             *self = Longs::new();
         }
+    }
+
+    /// Returns the bytes of the entries' blocks.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Returns the bytes of heap in use.

@@ -7,6 +7,7 @@
 use super::expiry::Expiries;
 use super::packed::{self, Packed};
 use super::{is_expired, Hash, HashRef, LargeHash, Limits};
+use crate::flat;
 use crate::integer::Decimal;
 use crate::listpack::{self, Pos};
 use crate::long_double;
@@ -73,6 +74,8 @@ impl Hash {
         match self {
             Hash::Listpack(bytes) => HashRef::Listpack(bytes),
             Hash::ListpackEx(bytes) => HashRef::ListpackEx(bytes),
+            Hash::Flat(bytes) => HashRef::Flat(bytes),
+            Hash::FlatEx(bytes) => HashRef::FlatEx(bytes),
             Hash::Large(large) => HashRef::Large(large),
         }
     }
@@ -101,7 +104,7 @@ impl Hash {
             && longest <= limits.listpack_value
             && listpack::safe_to_add(bytes, total);
         if !fits {
-            self.enlarge(limits);
+            self.become_hashtable(count / 2, longest, limits);
         }
     }
 
@@ -114,15 +117,16 @@ impl Hash {
         now_ms: u64,
         limits: &Limits,
     ) -> bool {
-        if field.len().max(value.len()) > limits.listpack_value {
-            self.enlarge(limits);
+        let longest = field.len().max(value.len());
+        if longest > limits.listpack_value || longest > flat::MOST_BYTES && self.flat_bytes().is_some() {
+            self.become_hashtable(1, longest, limits);
         }
         if let SetExpiry::At(_) = expiry {
             self.allow_expiries();
         }
         let new = match self {
             Hash::Large(large) => large.set(field, value, expiry, now_ms),
-            Hash::Listpack(bytes) => match Packed::pairs(bytes).find(field) {
+            Hash::Listpack(bytes) | Hash::Flat(bytes) => match Packed::pairs(bytes).find(field) {
                 Some(pos) => {
                     let at = Packed::pairs(bytes).value_pos(pos);
                     listpack::replace(bytes, at, value);
@@ -134,9 +138,16 @@ impl Hash {
                     true
                 }
             },
-            Hash::ListpackEx(bytes) => set_in_triples(bytes, field, value, expiry, now_ms),
+            Hash::ListpackEx(bytes) | Hash::FlatEx(bytes) => {
+                set_in_triples(bytes, field, value, expiry, now_ms)
+            }
         };
-        if !matches!(self, Hash::Large(_)) && self.len() > limits.listpack_entries {
+        let is_too_large = match (self.flat_bytes(), &*self) {
+            (Some(bytes), _) => !flat::fits(self.len(), bytes, limits.listpack_entries),
+            (None, Hash::Large(_)) => false,
+            (None, _) => self.len() > limits.listpack_entries,
+        };
+        if is_too_large {
             self.enlarge(limits);
         }
         new
@@ -220,8 +231,8 @@ impl Hash {
                 return removed;
             }
             match self {
-                Hash::Listpack(_) => unreachable!("fields of a listpack do not expire"),
-                Hash::ListpackEx(bytes) => {
+                Hash::Listpack(_) | Hash::Flat(_) => unreachable!("fields of a listpack do not expire"),
+                Hash::ListpackEx(bytes) | Hash::FlatEx(bytes) => {
                     let packed = Packed::triples(bytes);
                     let first = packed.first().expect("a field expires");
                     packed.entry(first).field.with_bytes(&mut *f);
@@ -247,24 +258,26 @@ impl Hash {
     /// Removes a field from a small hash.
     fn remove_at(&mut self, pos: Pos) {
         match self {
-            Hash::Listpack(bytes) => packed::remove(bytes, pos, 2),
-            Hash::ListpackEx(bytes) => packed::remove(bytes, pos, 3),
+            Hash::Listpack(bytes) | Hash::Flat(bytes) => packed::remove(bytes, pos, 2),
+            Hash::ListpackEx(bytes) | Hash::FlatEx(bytes) => packed::remove(bytes, pos, 3),
             Hash::Large(_) => unreachable!("a large hash has no places"),
         }
     }
 
     /// Converts a listpack to a listpackex, in which fields can expire.
     fn allow_expiries(&mut self) {
-        if let Hash::Listpack(bytes) = self {
-            *self = Hash::ListpackEx(packed::with_expiries(bytes));
+        match self {
+            Hash::Listpack(bytes) => *self = Hash::ListpackEx(packed::with_expiries(bytes)),
+            Hash::Flat(bytes) => *self = Hash::FlatEx(packed::with_expiries(bytes)),
+            _ => {}
         }
     }
 
     /// Changes the expiry of a field that is there.
     fn move_expiry(&mut self, field: &[u8], expiry: Option<u64>) {
         match self {
-            Hash::Listpack(_) => unreachable!("fields of a listpack do not expire"),
-            Hash::ListpackEx(bytes) => {
+            Hash::Listpack(_) | Hash::Flat(_) => unreachable!("fields of a listpack do not expire"),
+            Hash::ListpackEx(bytes) | Hash::FlatEx(bytes) => {
                 let packed = Packed::triples(bytes);
                 let pos = packed.find(field).expect("the field is there");
                 let value = packed.entry(pos).value.to_bytes().into_owned();
@@ -275,12 +288,48 @@ impl Hash {
         }
     }
 
+    /// Returns the bytes of a flat hash.
+    #[inline]
+    fn flat_bytes(&self) -> Option<usize> {
+        match self {
+            Hash::Flat(bytes) | Hash::FlatEx(bytes) => Some(bytes.len()),
+            _ => None,
+        }
+    }
+
+    /// Gives the hash the encoding "hashtable", before so many `fields` are set, whose strings have up to `longest` bytes.
+    fn become_hashtable(&mut self, fields: usize, longest: usize, limits: &Limits) {
+        if matches!(self, Hash::Large(_))
+            || !flat::fits(fields.max(self.len()), longest, limits.listpack_entries)
+        {
+            return self.enlarge(limits);
+        }
+        match self {
+            Hash::Listpack(bytes) => *self = Hash::Flat(std::mem::take(bytes)),
+            Hash::ListpackEx(bytes) => *self = Hash::FlatEx(std::mem::take(bytes)),
+            _ => {}
+        }
+    }
+
+    /// Makes a large hash flat if it has shrunk enough.
+    #[inline]
+    pub(crate) fn flatten_if_shrunk(&mut self) {
+        match self {
+            Hash::Large(large)
+                if large.may_be_flat && flat::has_shrunk(large.fields.len(), || large.fields.bytes()) =>
+            {
+                *self = large.flattened()
+            }
+            _ => {}
+        }
+    }
+
     /// Makes the hash large.
     fn enlarge(&mut self, limits: &Limits) {
         if let Hash::Large(_) = self {
             return;
         }
-        let mut large = Box::new(LargeHash::new(limits.hash_seed));
+        let mut large = Box::new(LargeHash::new(limits));
         for entry in self.as_ref().entries() {
             entry.field.with_bytes(|field| {
                 entry.value.with_bytes(|value| large.fields.insert(field, value));
@@ -317,6 +366,22 @@ fn set_in_triples(bytes: &mut Vec<u8>, field: &[u8], value: &[u8], expiry: SetEx
 }
 
 impl LargeHash {
+    #[cold]
+    fn flattened(&self) -> Hash {
+        let mut bytes = listpack::create();
+        if self.expiries.is_none() {
+            self.fields
+                .iter()
+                .flat_map(<[_; 2]>::from)
+                .for_each(|text| listpack::push_back(&mut bytes, text));
+            return Hash::Flat(bytes);
+        }
+        for (field, value) in self.fields.iter() {
+            packed::insert_triple(&mut bytes, field, value, self.expiry(field));
+        }
+        Hash::FlatEx(bytes)
+    }
+
     /// Returns whether a field has expired. The field need not be there.
     fn is_overdue(&self, field: &[u8], now_ms: u64) -> bool {
         let expiries = self.overdue(now_ms);

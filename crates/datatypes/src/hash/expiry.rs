@@ -5,6 +5,7 @@
 
 use crate::dict::{keyed_hash, Dict};
 use crate::footprint::{allocated, of_tree};
+use crate::gather::Gathering;
 use std::collections::BTreeSet;
 use std::mem;
 
@@ -63,6 +64,10 @@ impl Expiries {
     pub(super) fn memory(&self) -> usize {
         let elements = of_tree::<(u64, Box<[u8]>), ()>(self.order.len());
         allocated(mem::size_of::<Expiries>()) + self.times.memory() + elements + self.names
+    }
+
+    pub(super) fn gather(&mut self, gathering: &mut Gathering) {
+        self.times.gather(gathering);
     }
 
     pub(super) fn dismantle(&mut self, steps: usize) -> bool {

@@ -13,16 +13,16 @@
 //! quicklist becomes a listpack at the same moment.
 
 use super::{End, Limits, NodeRef};
-use crate::footprint::of_vector;
-use crate::gather::{gather, IsSparse};
+use crate::footprint::{allocated, of_vector};
+use crate::gather::Gathering;
 use crate::listpack::{self, Encoded, Item, Listpack, Pos};
 
 /// The bytes that Redis estimates for the tag, length and backlen of one more element.
 const ELEMENT_ESTIMATE: usize = 8;
 /// The greatest number of bytes before a listpack.
 const MOST_ROOM: usize = u16::MAX as usize;
-/// The size of a node's first allocation. Doubled several times, it is exactly the default limit.
-const FIRST_BYTES: usize = 128;
+/// A node that has to grow gets at least this part of its length more, so that a pushed byte costs moving few others.
+const GROWTH: usize = 32;
 
 /// A node: some neighbouring elements.
 #[derive(Clone, Debug)]
@@ -40,16 +40,15 @@ impl Node {
         if limits.is_plain(value) {
             return Node::plain(value.to_vec());
         }
-        let mut bytes =
-            Vec::with_capacity((listpack::EMPTY_BYTES + listpack::entry_size(value)).max(FIRST_BYTES));
+        let mut bytes = Vec::with_capacity(allocated(listpack::EMPTY_BYTES + listpack::entry_size(value)));
         bytes.extend_from_slice(&listpack::create());
         listpack::push_back(&mut bytes, value);
         Node { bytes, count: 1, room: 0, plain: false }
     }
 
-    /// Moves the block if it lies in a sparse page. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        gather(&mut self.bytes, is_sparse)
+    /// Moves the block if it lies in a sparse page.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.bytes)
     }
 
     /// Makes a plain node: one that is this element.
@@ -162,16 +161,15 @@ impl Node {
         !self.plain && !next.plain && !limits.are_exceeded_by(bytes, self.count() + next.count())
     }
 
-    /// Adds an element at an end of a packed node.
+    /// Adds an element at an end of a packed node. The list can afford so many `spare` bytes.
     #[inline(always)]
-    pub fn push(&mut self, value: &[u8], at: End) {
+    pub fn push(&mut self, value: &[u8], at: End, spare: usize) {
         let element = Encoded::of(value);
         let needed = element.entry_size();
         match at {
             End::Back => {
-                let free = self.bytes.capacity() - self.bytes.len();
-                if free < needed && self.is_worth_moving_for(usize::from(self.room), needed) {
-                    self.close_room();
+                if self.bytes.capacity() - self.bytes.len() < needed {
+                    self.make_room(needed, End::Back, spare);
                 }
                 listpack::push_back_from(&mut self.bytes, usize::from(self.room), &element);
             }
@@ -181,7 +179,7 @@ impl Node {
             }
             End::Front => {
                 if usize::from(self.room) < needed {
-                    self.make_room(needed);
+                    self.make_room(needed, End::Front, spare);
                 }
                 let start = listpack::push_front_from(&mut self.bytes, usize::from(self.room), &element);
                 self.room = start as u16;
@@ -192,6 +190,7 @@ impl Node {
 
     pub fn insert(&mut self, pos: Pos, value: &[u8], toward: End) {
         self.close_room();
+        self.bytes.reserve_exact(listpack::entry_size(value));
         match toward {
             End::Back => listpack::insert_after(&mut self.bytes, pos, value),
             End::Front => listpack::insert_before(&mut self.bytes, pos, value),
@@ -202,12 +201,12 @@ impl Node {
     pub fn replace(&mut self, pos: Pos, value: &[u8]) {
         self.close_room();
         listpack::replace(&mut self.bytes, pos, value);
-        self.give_back(2);
+        self.give_back(0);
     }
 
     /// Removes the outermost element of a packed node. It must not be the only one.
     #[inline]
-    pub fn pop(&mut self, from: End) {
+    pub fn pop(&mut self, from: End, spare: usize) {
         debug_assert!(self.count() > 1);
         let room = usize::from(self.room);
         match from {
@@ -224,8 +223,7 @@ impl Node {
             }
         }
         self.count -= 1;
-        // A list from which a client pops is often pushed to soon.
-        self.give_back(4);
+        self.give_back(spare);
     }
 
     /// Removes elements of a packed node, but not all of them.
@@ -234,7 +232,7 @@ impl Node {
         self.close_room();
         listpack::remove_range(&mut self.bytes, offset as isize, count);
         self.count -= count as u32;
-        self.give_back(2);
+        self.give_back(0);
     }
 
     /// Removes the elements at these places, which ascend, of a packed node, but not all elements.
@@ -243,7 +241,7 @@ impl Node {
         self.close_room();
         listpack::remove_all(&mut self.bytes, places);
         self.count -= places.len() as u32;
-        self.give_back(2);
+        self.give_back(0);
     }
 
     /// Moves the elements of a packed node from a place on to a new node, which is returned.
@@ -283,29 +281,31 @@ impl Node {
         self.bytes.drain(..usize::from(std::mem::take(&mut self.room)));
     }
 
-    /// Moves the listpack to the end of its memory, which is first made larger if too little of it is free.
+    /// Moves the listpack so that its free memory is at one end. That memory is first made larger if there is too little.
     #[cold]
-    fn make_room(&mut self, needed: usize) {
-        let (len, mut capacity) = (self.len(), self.bytes.capacity());
-        if !self.is_worth_moving_for(capacity - len, needed) {
-            capacity = (2 * capacity).max(len + needed);
+    fn make_room(&mut self, needed: usize, at: End, spare: usize) {
+        let wanted = self.len() + needed;
+        let (least, doubled) = (wanted + wanted / GROWTH, wanted.next_power_of_two());
+        let capacity = match self.bytes.capacity() {
+            capacity if capacity >= least => capacity,
+            _ if doubled - wanted <= spare => doubled,
+            _ => allocated(least),
+        };
+        if at == End::Back {
+            self.close_room();
+            return self.bytes.reserve_exact(capacity - self.bytes.len());
         }
-        let room = (capacity - len).min(MOST_ROOM);
+        let room = (capacity - self.len()).min(MOST_ROOM);
         let mut bytes = Vec::with_capacity(capacity);
         bytes.resize(room, 0);
         bytes.extend_from_slice(&self.bytes[usize::from(self.room)..]);
         (self.bytes, self.room) = (bytes, room as u16);
     }
 
-    /// Returns whether so much free memory is enough, also for some time: a pushed byte should not cost moving more
-    /// than a few bytes.
-    fn is_worth_moving_for(&self, free: usize, needed: usize) -> bool {
-        free >= needed.max(self.len() / 8)
-    }
-
-    /// Frees memory if there is `times` as much as is used.
-    fn give_back(&mut self, times: usize) {
-        if self.bytes.capacity() > times * self.len() + FIRST_BYTES {
+    /// Frees memory if more is unused than a node gets when it grows, and so many `spare` bytes.
+    #[inline]
+    fn give_back(&mut self, spare: usize) {
+        if self.bytes.capacity() > self.len() + self.len() / 3 + spare + 16 {
             self.seal();
         }
     }

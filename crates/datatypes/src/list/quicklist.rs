@@ -18,8 +18,11 @@ use super::node::Node;
 use super::tree::Tree;
 use super::{equal_places, End, Limits};
 use crate::footprint::allocated;
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use crate::listpack::{Item, Iter, Listpack, Pos};
+
+/// Each end of a list may have this part of the list's memory unused, which saves reallocations.
+const SPARE: usize = 32;
 
 /// The contents of a node, for code that writes them out.
 #[derive(Clone, Copy, Debug)]
@@ -122,11 +125,12 @@ impl Quicklist {
     /// Adds an element at an end.
     #[inline]
     pub fn push(&mut self, value: &[u8], at: End, limits: &Limits) {
+        let spare = self.tree.heap() / SPARE;
         let pushed = self.tree.nodes() > 0
             && self.tree.update_end(at, |node| {
                 let allowed = node.allows(value, limits);
                 if allowed {
-                    node.push(value, at);
+                    node.push(value, at, spare);
                 } else {
                     node.seal();
                 }
@@ -143,11 +147,12 @@ impl Quicklist {
         if self.is_empty() {
             return None;
         }
+        let spare = self.tree.heap() / SPARE;
         let (result, was_last) = self.tree.update_end(from, |node| {
             let result = read(node.end(from));
             let is_last = node.count() == 1;
             if !is_last {
-                node.pop(from);
+                node.pop(from, spare);
             }
             (result, is_last)
         });
@@ -263,9 +268,9 @@ impl Quicklist {
         is_listpack.then(|| self.node(0).listpack())
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.tree.gather(is_sparse)
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        self.tree.gather(gathering)
     }
 
     /// Frees up to `steps` nodes. Returns whether nothing is left.
@@ -299,7 +304,7 @@ impl Quicklist {
         } else if node.is_plain() || node.is_at_end(pos, toward) {
             match neighbour {
                 Some(neighbour) if self.allows(neighbour, value, limits) => {
-                    self.tree.update(neighbour, |node| node.push(value, toward.opposite()));
+                    self.tree.update(neighbour, |node| node.push(value, toward.opposite(), 0));
                 }
                 _ => self.tree.insert(between, Node::of(value, limits)),
             }
@@ -326,7 +331,7 @@ impl Quicklist {
             End::Back => (ordinal, ordinal + 1),
             End::Front => (ordinal + 1, ordinal),
         };
-        self.tree.update(other, |node| node.push(value, toward.opposite()));
+        self.tree.update(other, |node| node.push(value, toward.opposite(), 0));
         self.join_around(pivot, limits);
     }
 

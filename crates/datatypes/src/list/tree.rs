@@ -19,7 +19,7 @@
 
 use super::node::Node;
 use super::End;
-use crate::gather::{gather, IsSparse};
+use crate::gather::Gathering;
 
 /// The greatest number of entries in a block: 1.3 KB, within which an insertion moves entries. A block has one entry
 /// more until it is split, and with that one the allocation has an even size.
@@ -52,16 +52,16 @@ enum Block {
 }
 
 impl Block {
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    fn gather(&mut self, is_sparse: IsSparse) -> usize {
+    /// Moves the blocks that lie in sparse pages.
+    fn gather(&mut self, gathering: &mut Gathering) {
         match self {
             Block::Nodes(nodes) => {
-                let moved = gather(nodes, is_sparse);
-                moved + nodes.iter_mut().map(|node| node.gather(is_sparse)).sum::<usize>()
+                gathering.block(nodes);
+                gathering.each(nodes, Node::gather);
             }
             Block::Branches(branches) => {
-                let moved = gather(branches, is_sparse);
-                moved + branches.iter_mut().map(|branch| branch.block.gather(is_sparse)).sum::<usize>()
+                gathering.block(branches);
+                gathering.each(branches, |branch, gathering| branch.block.gather(gathering));
             }
         }
     }
@@ -84,9 +84,9 @@ impl Tree {
         self.root.heap
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.root.block.gather(is_sparse)
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        self.root.block.gather(gathering)
     }
 
     /// Returns the node that has the element at an index, and the element's offset in it. There must be such an

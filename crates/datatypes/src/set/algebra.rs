@@ -23,7 +23,7 @@ pub fn intersect(sets: &[SetRef<'_>], fetch: Fetch, f: &mut dyn FnMut(Item<'_>) 
 /// Returns the members that all sets share, to be stored.
 pub fn intersection(sets: &[SetRef<'_>], limits: &Limits, fetch: Fetch) -> Set {
     let mut result = match sets.iter().min_by_key(|set| set.len()) {
-        Some(SetRef::Listpack(_) | SetRef::Large(_)) => Set::Listpack(listpack::create()),
+        Some(SetRef::Listpack(_) | SetRef::Flat(_) | SetRef::Large(_)) => Set::Listpack(listpack::create()),
         Some(SetRef::Intset(_)) | None => Set::new(),
     };
     let mut only_integers = true;

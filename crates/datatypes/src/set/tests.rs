@@ -35,7 +35,7 @@ fn check(set: &Set) {
             assert!(set.len() <= LIMITS.listpack_entries);
             assert!(set.as_ref().iter().all(|item| item.len() <= LIMITS.listpack_value));
         }
-        Set::Large(_) => {}
+        Set::Flat(_) | Set::Large(_) => {}
     }
 }
 

@@ -15,7 +15,7 @@ use super::index::{Address, Hash, Index, Move};
 use super::leaf::{compare, Leaf, Name, MOST_INLINE, ROOM};
 use super::leaves::{LeafId, Leaves};
 use crate::dict::{keyed_hash, Longs, AHEAD};
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use std::ops::Range;
 
 /// Into how many parts a search in a leaf divides the elements at each step.
@@ -305,9 +305,13 @@ impl Elements {
         }
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.leaves.gather(is_sparse) + self.longs.gather(is_sparse)
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.parts(3, |part, gathering| match part {
+            0 => self.leaves.gather(gathering),
+            1 => self.longs.gather(gathering),
+            _ => self.index.gather(gathering),
+        });
     }
 
     /// Frees about `steps` blocks of memory. Returns whether nothing is left. After the first call the elements can be used

@@ -23,6 +23,7 @@
 
 use super::leaves::LeafId;
 use crate::footprint::allocated;
+use crate::gather::Gathering;
 
 /// The bits of a hash that a cell has. With a hundred million members, every second look-up reads a record in vain.
 const HASH_BITS: u32 = 27;
@@ -177,6 +178,14 @@ impl Index {
             None => 0,
         };
         self.room * size_of::<u64>() + runs * size_of::<Run>() + self.pages.capacity() * size_of::<Vec<Run>>()
+    }
+
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.each(&mut self.pages, |page, gathering| {
+            gathering.block(page);
+            gathering.each(page, |run, gathering| gathering.block(run));
+        });
     }
 
     /// Returns the addresses of members with this hash.

@@ -36,7 +36,7 @@ impl<'a> Iter<'a> {
     /// Returns the place of a rank. `back` tells that the iteration goes backwards from there.
     fn locate(&self, rank: usize, back: bool) -> Option<Place<'a>> {
         match self.set {
-            SortedSetRef::Listpack(pack) => {
+            SortedSetRef::Listpack(pack) | SortedSetRef::Flat(pack) => {
                 let at = 2 * rank + usize::from(back);
                 Listpack::new(pack).at(at as isize).map(Place::Listpack)
             }
@@ -48,7 +48,7 @@ impl<'a> Iter<'a> {
 /// Returns the listpack of a small set.
 fn bytes_of(set: SortedSetRef<'_>) -> &[u8] {
     match set {
-        SortedSetRef::Listpack(pack) => pack,
+        SortedSetRef::Listpack(pack) | SortedSetRef::Flat(pack) => pack,
         SortedSetRef::Large(_) => &[],
     }
 }

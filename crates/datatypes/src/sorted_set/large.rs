@@ -4,13 +4,14 @@ use super::elements::New;
 use super::index::{Address, Hash};
 use super::tree::Tree;
 use crate::footprint::allocated;
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use std::ops::Range;
 
 /// A large sorted set. OBJECT ENCODING calls it "skiplist".
 #[derive(Clone)]
 pub struct LargeSortedSet {
     pub(super) tree: Tree,
+    pub(super) may_be_flat: bool,
 }
 
 /// What is known of a member after a look-up. It is valid until the set changes.
@@ -22,7 +23,7 @@ pub(super) struct Found {
 
 impl LargeSortedSet {
     pub(super) fn new(seed: u64) -> LargeSortedSet {
-        LargeSortedSet { tree: Tree::new(seed) }
+        LargeSortedSet { tree: Tree::new(seed), may_be_flat: false }
     }
 
     /// Prefetches the memory that look-ups of these members will read. `fetch` brings the memory at an address into the
@@ -46,9 +47,9 @@ impl LargeSortedSet {
         allocated(size_of::<LargeSortedSet>()) + self.tree.memory()
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.tree.gather(is_sparse)
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        self.tree.gather(gathering)
     }
 
     /// Frees about `steps` pieces of memory. Returns whether nothing is left. The set can be used for nothing else

@@ -9,7 +9,7 @@
 
 use super::leaf::Leaf;
 use crate::footprint::of_vector;
-use crate::gather::{gather, IsSparse};
+use crate::gather::Gathering;
 
 const PAGE: usize = 32;
 
@@ -73,9 +73,9 @@ impl Leaves {
         leaf
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.pages.iter_mut().map(|page| gather(page, is_sparse)).sum()
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.each(&mut self.pages, |page, gathering| gathering.block(page));
     }
 
     /// Returns the bytes of heap in use.

@@ -87,7 +87,7 @@ pub(super) fn insert(pack: &mut Vec<u8>, member: &[u8], score: f64) {
 /// Adds a member at the end.
 pub(super) fn push(pack: &mut Vec<u8>, member: &[u8], score: f64) {
     listpack::push_back(pack, member);
-    match as_integer(score) {
+    match as_integer(score).filter(|_| score != 0.0 || score.is_sign_positive()) {
         Some(integer) => listpack::push_back_int(pack, integer),
         None => listpack::push_back(pack, &text_of(score)),
     }
@@ -95,8 +95,7 @@ pub(super) fn push(pack: &mut Vec<u8>, member: &[u8], score: f64) {
 
 fn text_of(score: f64) -> Vec<u8> {
     let mut text = Vec::with_capacity(24);
-    // Zero is written without a sign.
-    format(if score == 0.0 { 0.0 } else { score }, &mut text);
+    format(score, &mut text);
     text
 }
 

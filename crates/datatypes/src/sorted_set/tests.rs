@@ -90,7 +90,7 @@ enum Step {
     PopLast,
     Ranges(f64, f64, bool, bool),
     Members(Vec<u8>, Vec<u8>, bool, bool),
-    Compact,
+    Flatten,
     MakeLarge,
 }
 
@@ -135,7 +135,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => Just(Step::PopLast),
         5 => (score(), score(), any::<bool>(), any::<bool>()).prop_map(|(a, b, x, y)| Step::Ranges(a, b, x, y)),
         3 => (member(), member(), any::<bool>(), any::<bool>()).prop_map(|(a, b, x, y)| Step::Members(a, b, x, y)),
-        1 => Just(Step::Compact),
+        1 => Just(Step::Flatten),
         1 => Just(Step::MakeLarge),
     ]
 }
@@ -240,10 +240,9 @@ proptest! {
                     let ranks = set.as_ref().ranks_by_lex(&range, above_min);
                     prop_assert!(ranks.start <= ranks.end && ranks.end <= set.len());
                 }
-                Step::Compact => {
-                    set.compact(&limits);
-                    let fits = model.scores.len() <= entries && model.scores.keys().all(|key| key.len() <= value);
-                    prop_assert_eq!(set.as_ref().encoding() == "skiplist", was_large && !fits);
+                Step::Flatten => {
+                    set.flatten_if_shrunk();
+                    prop_assert_eq!(set.as_ref().encoding() == "skiplist", was_large);
                 }
                 Step::MakeLarge => {
                     set.make_large(&limits);
@@ -433,8 +432,6 @@ fn a_set_becomes_large_where_redis_makes_it_large() {
     assert_eq!(set.as_ref().encoding(), "skiplist");
     set.remove(b"another");
     assert_eq!(set.as_ref().encoding(), "skiplist");
-    set.compact(&limits);
-    assert_eq!(set.as_ref().encoding(), "listpack");
 
     let mut set = SortedSet::new();
     set.add(&[b'x'; 64], 1.0, Conditions::default(), &limits).unwrap();

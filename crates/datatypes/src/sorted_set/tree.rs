@@ -23,7 +23,7 @@ use super::elements::{Elements, New};
 use super::index::Address;
 use super::leaf::{compare, Leaf, ROOM};
 use super::leaves::LeafId;
-use crate::gather::IsSparse;
+use crate::gather::Gathering;
 use std::ops::Range;
 
 /// The greatest number of children of an inner node. With 60 elements in a leaf, three levels of inner nodes hold ten
@@ -255,9 +255,9 @@ impl Tree {
         }
     }
 
-    /// Moves the blocks that lie in sparse pages. Returns how many bytes it has moved.
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        self.elements.gather(is_sparse)
+    /// Moves the blocks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        self.elements.gather(gathering)
     }
 
     /// Frees about `steps` pieces of memory. Returns whether nothing is left. After the first call the tree can be used for

@@ -112,7 +112,7 @@ impl StreamId {
         u128::from(self.ms) << 64 | u128::from(self.seq)
     }
 
-    fn from_number(number: u128) -> StreamId {
+    pub(super) fn from_number(number: u128) -> StreamId {
         StreamId { ms: (number >> 64) as u64, seq: number as u64 }
     }
 }

@@ -22,7 +22,7 @@
 
 use super::id::StreamId;
 use crate::footprint::of_vector;
-use crate::gather::{gather, IsSparse};
+use crate::gather::Gathering;
 use crate::listpack::{self, Item, Iter, Listpack, Pos};
 
 const DELETED: i64 = 1;
@@ -55,9 +55,9 @@ impl Node {
         node
     }
 
-    /// Moves the block if it lies in a sparse page. Returns how many bytes it has moved.
-    pub(super) fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        gather(&mut self.bytes, is_sparse)
+    /// Moves the block if it lies in a sparse page.
+    pub(super) fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.bytes)
     }
 
     /// Adds an entry behind the others.

@@ -11,7 +11,7 @@ use crate::edit::Change;
 use crate::text::{name_of, split_item};
 use crate::{Child, Json};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::{gather, IsSparse};
+use datatypes::gather::Gathering;
 use std::ops::Range;
 
 /// An object gets an index of its names above so many members.
@@ -254,9 +254,10 @@ impl Container {
         self.firsts.shrink_to_fit();
     }
 
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        let lists = gather(&mut self.pieces, is_sparse) + gather(&mut self.firsts, is_sparse);
-        lists + self.pieces.iter_mut().map(|piece| piece.gather(is_sparse)).sum::<usize>()
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.block(&mut self.pieces);
+        gathering.block(&mut self.firsts);
+        gathering.each(&mut self.pieces, Piece::gather);
     }
 
     /// See [`Node::dismantle`]. Afterwards the container can only be dropped.

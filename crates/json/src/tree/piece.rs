@@ -6,7 +6,7 @@ use super::{Node, ITEM_MAX};
 use crate::text::{self, has_name, name_of, split_item};
 use crate::{Child, Json};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::{gather, IsSparse};
+use datatypes::gather::Gathering;
 use std::ops::Range;
 
 /// A run is split above so many bytes. It may be up to three times as long, since it is split between items.
@@ -163,10 +163,16 @@ impl Piece {
         }
     }
 
-    pub fn gather(&mut self, is_sparse: IsSparse) -> usize {
+    pub fn gather(&mut self, gathering: &mut Gathering) {
         match self {
-            Piece::Run(run) => gather(&mut run.text, is_sparse) + gather(&mut run.starts, is_sparse),
-            Piece::Large(large) => gather(&mut large.head, is_sparse) + large.node.gather(is_sparse),
+            Piece::Run(run) => {
+                gathering.block(&mut run.text);
+                gathering.block(&mut run.starts);
+            }
+            Piece::Large(large) => {
+                gathering.block(&mut large.head);
+                large.node.gather(gathering);
+            }
         }
     }
 }

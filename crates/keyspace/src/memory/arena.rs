@@ -1,10 +1,10 @@
-//! The pages of one slice: a slab for its records and a heap for its tables.
+//! The pages of one slice: a slab for its small records, a heap for the larger ones, and a heap for its tables.
 //!
 //! A node may have 64 arenas, each with a partly used page for every class and with partly used chunks. So a *small* arena gets no
 //! huge pages, and only the parts of its pages that blocks have reached are resident.
 
 use super::slab::{PAGE, PAGES};
-use super::{Heap, Slab};
+use super::{Heap, Holds, Slab};
 use crate::chunk::CHUNK;
 
 /// So many unused bytes are worth a round of defragmentation: in a node, and at least in a small arena and in a large one, whose
@@ -14,10 +14,11 @@ const LEAST_UNUSED: [usize; 3] = if cfg!(miri) { [32 << 10; 3] } else { [4 << 20
 /// The pages of one slice.
 pub(crate) struct Arena {
     pub slab: Slab,
-    pub heap: Heap,
+    /// In the order of [`Holds`].
+    pub heaps: [Heap; 2],
     /// How many slices the node has.
     slices: usize,
-    /// The chunk that [`Arena::trim_step`] looks at next: those of the slab first, then those of the heap.
+    /// The chunk that [`Arena::trim_step`] looks at next: those of the slab first, then those of the heaps.
     trim_at: usize,
 }
 
@@ -26,17 +27,39 @@ impl Arena {
         let slices = usize::from(slices);
         // All slices begin a huge page at about the same time. The more they are, the smaller a part of each that has to be.
         let small = ((slices / 4).clamp(1, 8) * CHUNK) as i64;
-        Arena { slab: Slab::new(owner, small), heap: Heap::new(owner, small / 2), slices, trim_at: 0 }
+        let heaps = Holds::ALL.map(|holds| Heap::new(owner, holds, small / 2));
+        Arena { slab: Slab::new(owner, small), heaps, slices, trim_at: 0 }
+    }
+
+    #[inline]
+    pub fn heap(&mut self, holds: Holds) -> &mut Heap {
+        &mut self.heaps[holds as usize]
+    }
+
+    /// Returns the chunks of the heaps. The two heaps take turns, so that a number stays valid when one of them grows.
+    pub fn heap_chunks(&self) -> usize {
+        2 * self.heaps.iter().map(Heap::chunks).max().unwrap_or(0)
+    }
+
+    /// Returns the heap that has the chunk with such a number, and the chunk's number there.
+    pub fn heap_chunk(&mut self, number: usize) -> (&mut Heap, usize) {
+        (&mut self.heaps[number % 2], number / 2)
+    }
+
+    /// Returns the numbers of the heaps' chunks that are worth evacuating.
+    pub fn sparse_heap_chunks(&self) -> Vec<usize> {
+        let of = |at: usize| self.heaps[at].sparse_chunks().into_iter().map(move |index| 2 * index + at);
+        of(0).chain(of(1)).collect()
     }
 
     /// Returns the bytes of the blocks in use.
     pub(super) fn used(&self) -> i64 {
-        self.slab.used + self.heap.used
+        self.slab.used + self.heaps[0].used + self.heaps[1].used
     }
 
     /// Returns the bytes that may be resident.
     pub(super) fn mapped(&self) -> usize {
-        self.slab.resident() + self.heap.resident()
+        self.slab.resident() + self.heaps[0].resident() + self.heaps[1].resident()
     }
 
     /// Returns whether a populated chunk will be needed soon.
@@ -56,8 +79,9 @@ impl Arena {
         let before = self.mapped();
         if self.trim_at < self.slab.chunks() {
             self.slab.trim(self.trim_at);
-        } else if self.trim_at - self.slab.chunks() < self.heap.chunks() {
-            self.heap.trim(self.trim_at - self.slab.chunks());
+        } else if self.trim_at - self.slab.chunks() < self.heap_chunks() {
+            let (heap, index) = self.heap_chunk(self.trim_at - self.slab.chunks());
+            heap.trim(index);
         } else {
             self.trim_at = 0;
             return None;
@@ -68,7 +92,8 @@ impl Arena {
 
     /// Takes a step of trimming if much is free. This is for the common arena, which has no rounds of defragmentation.
     pub(super) fn trim_if_idle(&mut self) {
-        if self.slab.idle() + self.heap.resident() - self.heap.used as usize > self.least_unused() {
+        let in_heaps: usize = self.heaps.iter().map(|heap| heap.resident() - heap.used as usize).sum();
+        if self.slab.idle() + in_heaps > self.least_unused() {
             self.trim_step();
         }
     }

@@ -1,14 +1,14 @@
-//! The heap: blocks for the segments and nodes of tables.
+//! The heaps: one has the segments and nodes of tables, and the other the records that are too large for the slab.
 //!
-//! Tables that all grow at the same time would leave half-empty pages of every size class behind. So their blocks
-//! are cut from chunks at any size, and a freed block joins its free neighbours:
+//! Tables that all grow at the same time would leave half-empty pages of every size class behind, and so would records of
+//! many sizes. So their blocks are cut from chunks at any size, and a freed block joins its free neighbours:
 //!
 //! ```text
 //!     chunk   | head | block | block | free       | block | ..                               2 MB
-//!     block   granules of 64 bytes: size, size of the block before, used or free; then contents
+//!     block   granules of 64 or 32 bytes: size, size of the block before, used or free; then contents
 //! ```
 //!
-//! 1. A chunk's head names the slice that owns the chunk. Other cores read nothing else of the head.
+//! 1. A chunk's head names the slice that owns the chunk, and which of its heaps. Other cores read nothing else of the head.
 //! 2. The first eight bytes of a block stay the heap's own, even while the slot whose table it holds is lent.
 //! 3. The free blocks of a chunk that is being evacuated are in no bin, so no new block is allocated in it.
 
@@ -18,19 +18,44 @@ use super::take_chunk;
 use crate::chunk::{Chunk, CHUNK};
 use std::ptr::{null_mut, NonNull};
 
-/// Bytes of a granule, the unit of block sizes.
+/// Bytes of a granule of the tables' heap. A granule is the unit of block sizes.
 pub(crate) const GRANULE: usize = 64;
+/// The same for the heap of records.
+pub(crate) const RECORD_GRANULE: usize = 32;
+/// The bytes at the front of a block that are the heap's.
+pub(super) const FRONT: usize = 8;
+/// The largest record that lives in a heap, in bytes.
+pub(crate) const MAX_HEAP: usize = EXACT * RECORD_GRANULE - FRONT;
 
-const GRANULES: usize = CHUNK / GRANULE;
 /// A bin is a list of free blocks. Blocks up to this many granules have a bin for each size; larger ones have a
 /// bin for each power of two.
-const EXACT: usize = 160;
+const EXACT: usize = 544;
 const BINS: usize = EXACT + 9;
+
+/// What a heap holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Holds {
+    Tables,
+    Records,
+}
+
+impl Holds {
+    pub const ALL: [Holds; 2] = [Holds::Tables, Holds::Records];
+
+    #[inline]
+    fn granule(self) -> usize {
+        match self {
+            Holds::Tables => GRANULE,
+            Holds::Records => RECORD_GRANULE,
+        }
+    }
+}
 
 /// The head of a chunk, in its first granule.
 #[repr(C)]
 struct ChunkHead {
     owner: u8,
+    holds: Holds,
     evacuating: bool,
     /// Granules in use.
     live: u32,
@@ -50,9 +75,10 @@ struct Block {
     prev: *mut Block,
 }
 
-/// The heap of one slice.
+/// A heap of one slice.
 pub(crate) struct Heap {
     owner: u8,
+    holds: Holds,
     chunks: Vec<Option<NonNull<u8>>>,
     bins: [*mut Block; BINS],
     /// A bit for each bin that is not empty.
@@ -86,28 +112,32 @@ fn head_of(block: *mut u8) -> *mut ChunkHead {
 ///
 /// # Safety
 /// `block` is a block of a heap.
-unsafe fn next_block(block: *mut Block) -> Option<*mut Block> {
+unsafe fn next_block(block: *mut Block, granule: usize) -> Option<*mut Block> {
     // SAFETY: a block is followed by another one unless it ends with the chunk.
     unsafe {
-        let next = block.cast::<u8>().add(usize::from((*block).size) * GRANULE);
+        let next = block.cast::<u8>().add(usize::from((*block).size) * granule);
         (next.addr() % CHUNK != 0).then_some(next.cast())
     }
 }
 
-/// Returns the slice that owns a block.
+/// Returns the slice that owns a block, and which of its heaps has it.
 ///
 /// # Safety
 /// `block` is a block of a heap, of any core, and its owner has not got it back yet.
 #[inline]
-pub(super) unsafe fn owner_of(block: NonNull<u8>) -> u8 {
+pub(super) unsafe fn owner_of(block: NonNull<u8>) -> (u8, Holds) {
     // SAFETY: the chunk of such a block has a head, and its owner does not change.
-    unsafe { (*head_of(block.as_ptr())).owner }
+    unsafe {
+        let head = head_of(block.as_ptr());
+        ((*head).owner, (*head).holds)
+    }
 }
 
 impl Heap {
-    pub(super) fn new(owner: u8, small: i64) -> Heap {
+    pub(super) fn new(owner: u8, holds: Holds, small: i64) -> Heap {
         Heap {
             owner,
+            holds,
             chunks: Vec::new(),
             bins: [null_mut(); BINS],
             bin_map: [0; BINS.div_ceil(64)],
@@ -120,8 +150,9 @@ impl Heap {
     /// Returns a block of `granules`, not initialised. Its first eight bytes are the heap's. A new chunk is `spare`,
     /// if there is one.
     pub(super) fn alloc(&mut self, granules: usize, spare: &mut Option<Chunk>) -> NonNull<u8> {
-        debug_assert!((1..GRANULES).contains(&granules));
-        self.used += (granules * GRANULE) as i64;
+        let granule = self.holds.granule();
+        debug_assert!((1..CHUNK / granule).contains(&granules));
+        self.used += (granules * granule) as i64;
         let block = match self.find_free(granules) {
             Some(block) => block,
             None => self.new_chunk(spare),
@@ -134,16 +165,16 @@ impl Heap {
             (*block).used = true;
             if whole > granules {
                 (*block).size = granules as u16;
-                let rest = block.cast::<u8>().add(granules * GRANULE).cast::<Block>();
+                let rest = block.cast::<u8>().add(granules * granule).cast::<Block>();
                 (*rest).size = (whole - granules) as u16;
                 (*rest).prev_size = granules as u16;
                 (*rest).used = false;
-                if let Some(after) = next_block(rest) {
+                if let Some(after) = next_block(rest, granule) {
                     (*after).prev_size = (*rest).size;
                 }
                 self.bin(rest);
             }
-            let (head, end) = (head_of(block.cast()), block.addr() % CHUNK + granules * GRANULE);
+            let (head, end) = (head_of(block.cast()), block.addr() % CHUNK + granules * granule);
             (*head).live += granules as u32;
             if end > (*head).reached {
                 self.resident += end - (*head).reached;
@@ -188,6 +219,7 @@ impl Heap {
     /// Adds a chunk, and returns the one free block that fills it.
     #[cold]
     fn new_chunk(&mut self, spare: &mut Option<Chunk>) -> *mut Block {
+        let granule = self.holds.granule();
         let (chunk, is_resident) = take_chunk(spare, self.used < self.small);
         let reached = if is_resident { CHUNK } else { 0 };
         let base = chunk.into_base();
@@ -204,12 +236,13 @@ impl Heap {
         unsafe {
             base.cast::<ChunkHead>().write(ChunkHead {
                 owner: self.owner,
+                holds: self.holds,
                 evacuating: false,
                 live: 0,
                 reached,
             });
-            let block = base.as_ptr().add(GRANULE).cast::<Block>();
-            (*block).size = (GRANULES - 1) as u16;
+            let block = base.as_ptr().add(granule).cast::<Block>();
+            (*block).size = (CHUNK / granule - 1) as u16;
             (*block).prev_size = 0;
             (*block).used = false;
             self.bin(block);
@@ -264,20 +297,21 @@ impl Heap {
     /// # Safety
     /// `block` is a block of this heap, in use until now, and nobody uses it any more.
     pub(super) unsafe fn free(&mut self, block: NonNull<u8>) -> i64 {
+        let granule = self.holds.granule();
         // SAFETY: the caller's promise; neighbours are inside of the same chunk, which is this core's.
         unsafe {
             let mut block: *mut Block = block.as_ptr().cast();
             let head = head_of(block.cast());
             let evacuating = (*head).evacuating;
             let size = usize::from((*block).size);
-            self.used -= (size * GRANULE) as i64;
+            self.used -= (size * granule) as i64;
             if cfg!(test) {
                 // Tests that still read the block find other bytes in it.
-                block.cast::<u8>().add(8).write_bytes(0xdd, size * GRANULE - 8);
+                block.cast::<u8>().add(8).write_bytes(0xdd, size * granule - 8);
             }
             (*head).live -= size as u32;
             (*block).used = false;
-            if let Some(after) = next_block(block) {
+            if let Some(after) = next_block(block, granule) {
                 if !(*after).used {
                     if !evacuating {
                         self.unbin(after);
@@ -287,7 +321,7 @@ impl Heap {
             }
             if (*block).prev_size != 0 {
                 let before =
-                    block.cast::<u8>().sub(usize::from((*block).prev_size) * GRANULE).cast::<Block>();
+                    block.cast::<u8>().sub(usize::from((*block).prev_size) * granule).cast::<Block>();
                 if !(*before).used {
                     if !evacuating {
                         self.unbin(before);
@@ -296,19 +330,20 @@ impl Heap {
                     block = before;
                 }
             }
-            if let Some(after) = next_block(block) {
+            if let Some(after) = next_block(block, granule) {
                 (*after).prev_size = (*block).size;
             }
             if !evacuating {
                 self.bin(block);
             }
-            (size * GRANULE) as i64
+            (size * granule) as i64
         }
     }
 
     /// Gives a chunk without used blocks back to the system.
     pub(super) fn trim(&mut self, index: usize) {
-        let Some(base) = self.chunks[index] else { return };
+        let granule = self.holds.granule();
+        let Some(&Some(base)) = self.chunks.get(index) else { return };
         // SAFETY: the chunk is ours; its head is in its first granule and its first block follows.
         unsafe {
             let head = head_of(base.as_ptr());
@@ -316,7 +351,7 @@ impl Heap {
                 return;
             }
             self.resident -= (*head).reached;
-            self.unbin(base.as_ptr().add(GRANULE).cast());
+            self.unbin(base.as_ptr().add(granule).cast());
             self.chunks[index] = None;
             drop(Chunk::from_base(base));
         }
@@ -334,6 +369,7 @@ impl Heap {
 
     /// Returns the sparsest chunks: as many as the other chunks have room for. A small heap that is half empty moves to new chunks.
     pub(crate) fn sparse_chunks(&self) -> Vec<usize> {
+        let granule = self.holds.granule();
         if self.used < self.small && self.resident > 2 * self.used as usize {
             return (0..self.chunks.len()).collect();
         }
@@ -345,19 +381,20 @@ impl Heap {
         }
         chunks.sort_unstable();
         // Not every free piece is large enough to be of use: count on nine tenths of them.
-        let room = |live: usize| (GRANULES - live) * 9 / 10;
+        let room = |live: usize| (CHUNK / granule - live) * 9 / 10;
         let mut free: usize = chunks.iter().map(|(live, _)| room(*live)).sum();
         let mut moved = 0;
         let fits = |&(live, _): &(usize, usize)| {
             free -= room(live);
             moved += live;
-            moved <= free && live <= GRANULES * 3 / 4
+            moved <= free && live <= CHUNK / granule * 3 / 4
         };
         chunks.into_iter().take_while(fits).map(|(_, index)| index).collect()
     }
 
     /// Starts to evacuate a chunk, or ends it.
     pub(crate) fn set_evacuation(&mut self, index: usize, on: bool) {
+        let granule = self.holds.granule();
         let Some(Some(base)) = self.chunks.get(index) else { return };
         // SAFETY: the chunk is ours, its blocks follow one another, and the free ones are in their bins unless the
         // chunk is being evacuated.
@@ -367,7 +404,7 @@ impl Heap {
                 return;
             }
             (*head).evacuating = on;
-            let mut block = Some(base.as_ptr().add(GRANULE).cast::<Block>());
+            let mut block = Some(base.as_ptr().add(granule).cast::<Block>());
             while let Some(this) = block {
                 if !(*this).used {
                     match on {
@@ -375,7 +412,7 @@ impl Heap {
                         false => self.bin(this),
                     }
                 }
-                block = next_block(this);
+                block = next_block(this, granule);
             }
         }
     }
@@ -434,19 +471,19 @@ mod tests {
             }
         }
         assert_eq!(
-            memory.arena(0).heap.used as usize,
+            memory.arena(0).heaps[0].used as usize,
             live.iter().map(|(_, n, _)| n * GRANULE).sum::<usize>()
         );
         for (block, _, _) in live {
             // SAFETY: as above.
             unsafe { memory.free_block(block) };
         }
-        for base in memory.arena(0).heap.chunks.iter().flatten() {
+        for base in memory.arena(0).heaps[0].chunks.iter().flatten() {
             // SAFETY: the first block of our chunk.
             unsafe {
                 assert_eq!((*head_of(base.as_ptr())).live, 0);
                 let first = base.as_ptr().add(GRANULE).cast::<Block>();
-                assert_eq!(usize::from((*first).size), GRANULES - 1);
+                assert_eq!(usize::from((*first).size), CHUNK / GRANULE - 1);
             }
         }
         while memory.arena(0).trim_step().is_some() {}

@@ -15,7 +15,7 @@ use super::{load, Quantization, VectorSet};
 use crate::graph::Near;
 use datatypes::extension::{Field, Format, Kind, Value};
 use datatypes::footprint::{allocated, of_tree, of_vector};
-use datatypes::gather::{gather, IsSparse};
+use datatypes::gather::Gathering;
 
 /// The type of vector sets.
 pub static KIND: Kind = Kind {
@@ -153,10 +153,12 @@ impl Value for VectorSet {
         text
     }
 
-    fn gather(&mut self, is_sparse: IsSparse) -> usize {
-        let matrix =
-            self.projection.as_mut().map_or(0, |projection| gather(&mut projection.matrix, is_sparse));
-        matrix + self.graph.gather(is_sparse) + self.members.gather(is_sparse)
+    fn gather(&mut self, gathering: &mut Gathering) {
+        gathering.parts(3, |part, gathering| match part {
+            0 => self.projection.iter_mut().for_each(|projection| gathering.block(&mut projection.matrix)),
+            1 => self.graph.gather(gathering),
+            _ => self.members.gather(gathering),
+        });
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

@@ -91,6 +91,9 @@ pub(super) fn table(value: ValueRef<'_>) -> Option<String> {
         ValueRef::Set(set @ SetRef::Large(large)) => (set.len(), large.memory()),
         ValueRef::Hash(hash @ HashRef::Large(large)) => (hash.len(), large.memory()),
         ValueRef::SortedSet(set @ SortedSetRef::Large(large)) => (set.len(), large.memory()),
+        ValueRef::Set(set @ SetRef::Flat(bytes)) => (set.len(), bytes.len()),
+        ValueRef::Hash(hash @ (HashRef::Flat(bytes) | HashRef::FlatEx(bytes))) => (hash.len(), bytes.len()),
+        ValueRef::SortedSet(set @ SortedSetRef::Flat(bytes)) => (set.len(), bytes.len()),
         _ => return None,
     };
     Some(format!("Hash table 0 stats (main hash table):\n number of elements: {elements}\n bytes: {bytes}\n"))
