@@ -196,6 +196,9 @@ impl Setup {
             if self.program.is_subject && self.directives.iter().all(|(name, _)| name != "min-active-cores") {
                 all.extend(active_cores::directive().map(|(name, value)| (name.into(), value.into())));
             }
+            if self.program.is_subject && std::env::var_os("RINGSLOT_TEST_COMPRESSED").is_some() {
+                all.push(("compress-everything".into(), "yes".into()));
+            }
             containers::follow_the_run();
             if containers::suites_use_epoll() {
                 all.push(("io-engine".into(), "epoll".into()));

@@ -54,8 +54,16 @@ impl TestNode {
     pub fn new() -> TestNode {
         let mut effects = Effects::default();
         effects.wanted = true;
+        let mut keyspace = Keyspace::new(Setup { core: 0, cores: 1, databases: 16, hash_seed: 7 });
+        if std::env::var_os("RINGSLOT_TEST_COMPRESSED").is_some() {
+            keyspace.set_compression(keyspace::CompressionSettings {
+                of_values: true,
+                list_depth: 0,
+                is_test: true,
+            });
+        }
         TestNode {
-            keyspace: Keyspace::new(Setup { core: 0, cores: 1, databases: 16, hash_seed: 7 }),
+            keyspace,
             session: session(),
             config: Arc::new(Config::default()),
             facts: CoreFacts::default(),
@@ -210,6 +218,9 @@ impl TestNode {
                 unreachable!("{} runs elsewhere", command.name)
             }
         };
+        if self.keyspace.has_compression() {
+            self.keyspace.compress_at_once(self.now.unix_ms());
+        }
         if let Err(error) = result {
             reply.truncate(mark);
             error.write(&mut reply);

@@ -247,6 +247,10 @@ impl Config {
         lazyfree_lazy_expire = LazyfreeLazyExpire;
         /// Whether replicas get UNLINK in place of DEL for keys that a command deletes as a side effect.
         lazyfree_lazy_server_del = LazyfreeLazyServerDel;
+        /// Ringslot only: whether cold values are compressed in memory.
+        value_compression = ValueCompression;
+        /// Ringslot only, for tests: whether every value is compressed at once, and the dictionary changes all the time.
+        compress_everything = CompressEverything;
         /// Whether DEL works like UNLINK.
         lazyfree_lazy_user_del = LazyfreeLazyUserDel;
         /// Whether FLUSHALL and FLUSHDB are ASYNC when the client gives neither option.

@@ -15,6 +15,7 @@ use crate::hash::{Hash, HashRef, LargeHash};
 use crate::list::{List, ListRef, Quicklist};
 use crate::set::{LargeSet, Set, SetRef};
 use crate::sorted_set::{LargeSortedSet, SortedSet, SortedSetRef};
+use crate::stored::Nodes;
 use crate::stream::{Stream, StreamLarge, StreamRef};
 
 /// The type of a value, as TYPE names it.
@@ -153,6 +154,27 @@ large! {
     Hash(LargeHash),
     Stream(StreamLarge),
     Extension(Boxed),
+}
+
+impl Large {
+    /// Returns the sizes of the collection's compressed nodes.
+    #[inline]
+    pub fn savings(&self) -> compression::Savings {
+        match self {
+            Large::List(list) => list.savings(),
+            Large::Stream(stream) => stream.savings(),
+            _ => Default::default(),
+        }
+    }
+
+    /// Returns the collection if it consists of nodes, which can be compressed.
+    pub fn nodes(&mut self) -> Option<&mut dyn Nodes> {
+        match self {
+            Large::List(list) => Some(&mut **list),
+            Large::Stream(stream) => Some(&mut **stream),
+            _ => None,
+        }
+    }
 }
 
 /// The bytes that [`crate::listpack::create`] makes.

@@ -17,6 +17,7 @@
 //! Not here: the replies of commands, and clients that wait. The methods that read are on [`ListRef`], which borrows.
 //! The quicklist itself is in `list/quicklist.rs`.
 
+mod iter;
 mod node;
 mod quicklist;
 #[cfg(test)]
@@ -24,9 +25,9 @@ mod tests;
 mod tree;
 
 use crate::listpack::{self, Item, Listpack, Pos};
-use quicklist::Elements;
 
-pub use quicklist::{NodeRef, Quicklist};
+pub use iter::{Element, Iter};
+pub use quicklist::{Contents, NodeRef, Quicklist};
 
 /// An element of this length gets a node of its own, since no listpack may be that long.
 pub const PLAIN_FROM: usize = 1 << 30;
@@ -60,12 +61,12 @@ impl Limits {
         }
     }
 
-    /// Returns whether a quicklist that consists of this listpack may become the listpack. `divisor` makes the limit
+    /// Returns whether a quicklist that consists of one listpack of this size may become the listpack. `divisor` makes the limit
     /// stricter.
-    fn allow_listpack(&self, listpack: Listpack<'_>, divisor: usize) -> bool {
+    fn allow_listpack(&self, bytes: usize, count: usize, divisor: usize) -> bool {
         match self.most() {
-            Most::Bytes(most) => listpack.bytes().len() <= most / divisor,
-            Most::Elements(most) => listpack.len() <= most / divisor,
+            Most::Bytes(most) => bytes <= most / divisor,
+            Most::Elements(most) => count <= most / divisor,
         }
     }
 
@@ -314,7 +315,8 @@ impl List {
         let List::Large(list) = self else { return };
         if list.is_empty() {
             *self = List::new();
-        } else if list.only_listpack().is_some_and(|listpack| limits.allow_listpack(listpack, divisor)) {
+        } else if list.only_listpack().is_some_and(|bytes| limits.allow_listpack(bytes, list.len(), divisor))
+        {
             *self = List::Listpack(list.take_listpack().expect("just looked at"));
         }
     }
@@ -378,8 +380,8 @@ impl<'a> ListRef<'a> {
     }
 
     /// Returns the element at an index. A negative index counts from the end.
-    pub fn get(&self, index: i64) -> Option<Item<'a>> {
-        self.item(self.absolute(index)?)
+    pub fn get(&self, index: i64) -> Option<Element<'a>> {
+        self.iter_from(self.absolute(index)?, End::Back).next()
     }
 
     /// Returns all elements from the first to the last.
@@ -390,21 +392,18 @@ impl<'a> ListRef<'a> {
     /// Returns the element at an index, counted from the first, and those from there towards an end. Returns none if
     /// there is no such element.
     pub fn iter_from(&self, index: usize, toward: End) -> Iter<'a> {
-        let mut iter = Iter { toward, elements: listpack::Iter::default(), plain: None, beyond: None };
         match *self {
             ListRef::Listpack(bytes) => {
                 let listpack = Listpack::new(bytes);
-                if let Some(pos) = isize::try_from(index).ok().and_then(|index| listpack.at(index)) {
-                    iter.elements = match toward {
-                        End::Back => listpack.iter_from(pos),
-                        End::Front => listpack.iter_to(pos),
-                    };
-                }
+                let pos = isize::try_from(index).ok().and_then(|index| listpack.at(index));
+                pos.map_or(Iter::empty(toward), |pos| Iter::in_listpack(listpack, pos, toward))
             }
-            ListRef::Large(list) if index < list.len() => iter.enter(list, list.start(index, toward)),
-            ListRef::Large(_) => (),
+            ListRef::Large(list) if index < list.len() => {
+                let (ordinal, offset) = list.locate(index);
+                Iter::in_quicklist(list, ordinal, Some(offset), toward)
+            }
+            ListRef::Large(_) => Iter::empty(toward),
         }
-        iter
     }
 
     /// Returns the range of indexes that LRANGE means by these two. Negative ones count from the end, and too large
@@ -436,23 +435,13 @@ impl<'a> ListRef<'a> {
         let last = self.len().saturating_sub(1);
         let from = if toward == End::Back { 0 } else { last };
         let number = crate::integer::parse_i64(value);
-        self.iter_from(from, toward).take(most).enumerate().filter_map(move |(steps, item)| {
-            let is_equal = match item {
+        self.iter_from(from, toward).take(most).enumerate().filter_map(move |(steps, element)| {
+            let is_equal = match element.item() {
                 Item::Int(stored) => number == Some(stored),
                 Item::Str(text) => text == value,
             };
             is_equal.then(|| if toward == End::Back { steps } else { last - steps })
         })
-    }
-
-    fn item(&self, index: usize) -> Option<Item<'a>> {
-        match *self {
-            ListRef::Listpack(bytes) => {
-                let listpack = Listpack::new(bytes);
-                Some(listpack.get(listpack.at(isize::try_from(index).ok()?)?))
-            }
-            ListRef::Large(list) => list.get(index),
-        }
     }
 
     /// Returns the index counted from the first element, if there is such an element.
@@ -462,55 +451,3 @@ impl<'a> ListRef<'a> {
         usize::try_from(absolute).ok().filter(|&index| index < length)
     }
 }
-
-/// The elements of a list on the way towards an end.
-#[derive(Clone, Debug)]
-pub struct Iter<'a> {
-    toward: End,
-    /// The rest of the current listpack.
-    elements: listpack::Iter<'a>,
-    /// The element of a node that is a single one, while it is still to come.
-    plain: Option<&'a [u8]>,
-    /// The quicklist and the number of the next node.
-    beyond: Option<(&'a Quicklist, usize)>,
-}
-
-impl<'a> Iter<'a> {
-    fn enter(&mut self, list: &'a Quicklist, (elements, next): (Elements<'a>, Option<usize>)) {
-        match elements {
-            Elements::Packed(elements) => self.elements = elements,
-            Elements::Plain(element) => self.plain = Some(element),
-        }
-        self.beyond = next.map(|next| (list, next));
-    }
-
-    /// Returns the first element of the next node. This is a function of its own so that the way within a node stays
-    /// short.
-    #[cold]
-    fn next_node(&mut self) -> Option<Item<'a>> {
-        if let Some(element) = self.plain.take() {
-            return Some(Item::Str(element));
-        }
-        let (list, ordinal) = self.beyond.take()?;
-        self.enter(list, list.go_on(ordinal, self.toward)?);
-        self.next()
-    }
-}
-
-impl<'a> Iterator for Iter<'a> {
-    type Item = Item<'a>;
-
-    #[inline]
-    fn next(&mut self) -> Option<Item<'a>> {
-        let item = match self.toward {
-            End::Back => self.elements.next(),
-            End::Front => self.elements.next_back(),
-        };
-        if item.is_some() {
-            return item;
-        }
-        self.next_node()
-    }
-}
-
-impl std::iter::FusedIterator for Iter<'_> {}

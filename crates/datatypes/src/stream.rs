@@ -35,6 +35,7 @@ mod node;
 mod producers;
 mod range;
 mod references;
+mod sizes;
 #[cfg(test)]
 mod tests;
 mod trim;
@@ -51,7 +52,10 @@ pub use trim::{Trim, Trimmed, Trimming};
 
 use crate::footprint::{allocated, of_tree};
 use crate::gather::Gathering;
+use crate::stored::{NodeBytes, Recoding, Storage};
+use compression::{Compressor, Effort};
 use node::{Node, NodeView};
+use sizes::NodeSizes;
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 
@@ -182,8 +186,8 @@ pub struct StreamLarge {
     counters: Counters,
     groups: BTreeMap<Box<[u8]>, Group>,
     producers: Option<Box<Producers>>,
-    /// The bytes of heap of the nodes and of the groups, without the trees that have them.
-    nodes_heap: usize,
+    node_sizes: NodeSizes,
+    /// The bytes of heap of the groups, without the tree that has them.
     groups_heap: usize,
 }
 
@@ -242,12 +246,12 @@ impl StreamLarge {
     }
 
     /// Returns the nodes as payloads have them: key and listpack.
-    pub fn nodes(&self) -> impl ExactSizeIterator<Item = (StreamId, &[u8])> {
+    pub fn nodes(&self) -> impl ExactSizeIterator<Item = (StreamId, NodeBytes<'_>)> {
         self.nodes.iter().map(|(&master, node)| (master, node.bytes()))
     }
 
     /// Returns the nodes from a key on. Writing a payload in steps goes on there.
-    pub fn nodes_from(&self, master: StreamId) -> impl Iterator<Item = (StreamId, &[u8])> {
+    pub fn nodes_from(&self, master: StreamId) -> impl Iterator<Item = (StreamId, NodeBytes<'_>)> {
         self.nodes.range(master..).map(|(&master, node)| (master, node.bytes()))
     }
 
@@ -284,7 +288,7 @@ impl StreamLarge {
         allocated(size_of::<StreamLarge>())
             + of_tree::<StreamId, Node>(self.nodes.len().max(1))
             + of_tree::<Box<[u8]>, Group>(self.groups.len())
-            + self.nodes_heap
+            + self.node_sizes.heap
             + self.groups_heap
             + self.producers().map_or(0, Producers::memory)
     }
@@ -310,16 +314,11 @@ impl StreamLarge {
         match tail {
             Some(mut tail) => {
                 let master = *tail.key();
-                let node = tail.get_mut();
-                let before = node.heap();
-                node.append(master, id, pairs);
-                self.nodes_heap += node.heap() - before;
+                self.node_sizes.change(tail.get_mut(), |node| node.append(master, id, pairs));
             }
             None => {
                 if let Some(mut full) = self.nodes.last_entry() {
-                    let before = full.get().heap();
-                    full.get_mut().close();
-                    self.nodes_heap -= before - full.get().heap();
+                    self.node_sizes.alter(full.get_mut(), Node::close);
                 }
                 self.insert_node(id, Node::create(pairs));
             }
@@ -345,14 +344,19 @@ impl StreamLarge {
     }
 
     fn delete_one(&mut self, id: StreamId) -> bool {
+        let ends = [self.nodes.keys().next().copied(), self.nodes.keys().next_back().copied()];
         let Some((&master, node)) = self.nodes.range_mut(..=id).next_back() else { return false };
-        let Some(entry) = NodeView::new(master, node).find(id) else { return false };
+        let Some(entry) = NodeView::new(master, &node.bytes()).find(id) else { return false };
         if node.live() == 1 {
             self.remove_node(master);
         } else {
-            let before = node.heap();
-            node.delete(entry.flags_at);
-            self.nodes_heap = self.nodes_heap + node.heap() - before;
+            let stays_compressed = node.storage() == Storage::Compressed && !ends.contains(&Some(master));
+            self.node_sizes.change(node, |node| {
+                node.delete(entry.flags_at);
+                if stays_compressed {
+                    node.recode(&Recoding::new(0, false, Effort::Thorough), &mut Compressor::default());
+                }
+            });
         }
         self.counters.len -= 1;
         true
@@ -419,13 +423,13 @@ impl StreamLarge {
     }
 
     fn insert_node(&mut self, master: StreamId, node: Node) {
-        self.nodes_heap += node.heap();
+        self.node_sizes.add(&node);
         self.nodes.insert(master, node);
     }
 
     fn remove_node(&mut self, master: StreamId) -> Option<Node> {
         let node = self.nodes.remove(&master)?;
-        self.nodes_heap -= node.heap();
+        self.node_sizes.remove(&node);
         Some(node)
     }
 
@@ -548,8 +552,7 @@ impl StreamLarge {
 
 fn is_full(node: &Node, more: usize, limits: Limits) -> bool {
     let most_bytes = if limits.node_bytes == 0 { MOST_BYTES } else { limits.node_bytes.min(MOST_BYTES) };
-    node.bytes().len() + more >= most_bytes
-        || (limits.node_entries > 0 && node.entries() >= limits.node_entries)
+    node.len() + more >= most_bytes || (limits.node_entries > 0 && node.entries() >= limits.node_entries)
 }
 
 /// A group to be changed. Dropping this updates the memory that the stream counts.

@@ -409,6 +409,7 @@ impl Engine {
             false => self.log_effects(db, args),
         }
         self.keyspace.keep_pace_with_garbage();
+        self.keyspace.compress_after_command();
         after_command(session, reply, mark, mode, row);
         Outcome::Answered
     }

@@ -313,7 +313,7 @@ impl Engine {
         self.memory_of_keys(db, row, args).saturating_mul(EXPANSION).max(reached)
     }
 
-    /// Returns how many bytes the different keys of a command take.
+    /// Returns how many bytes the different keys of a command take without compression.
     #[cold]
     pub(crate) fn memory_of_keys(&self, db: u16, row: &Command, args: Args<'_>) -> usize {
         let mut keys = Vec::new();
@@ -321,7 +321,7 @@ impl Engine {
         keys.sort_unstable();
         keys.dedup();
         let find = |key| self.keyspace.find(db, self.keyspace.locate(key), key);
-        keys.into_iter().filter_map(find).map(|entry| entry.memory()).sum()
+        keys.into_iter().filter_map(find).map(|entry| entry.plain_memory()).sum()
     }
 }
 

@@ -82,11 +82,12 @@ fn victims(config: &Config) -> Option<Victims> {
     })
 }
 
-/// Gives the keyspace the policy of a configuration, in place of that of the one `before`.
+/// Gives the keyspace the policies of a configuration, in place of those of the one `before`.
 pub(crate) fn follow_policy(keyspace: &mut Keyspace, before: &Config, config: &Config, now_ms: u64) {
     let now = value::clock(before.maxmemory_policy(), keyspace, now_ms, Usage::Unknown);
     let adaptive = victims(config).filter(|victims| victims.worth == Worth::Hits);
     keyspace.set_adaptive(adaptive.map(|victims| victims.only_volatile), now);
+    keyspace.set_compression(value::compression(config));
     if before.maxmemory() != config.maxmemory() {
         keyspace.forget_misses();
     }

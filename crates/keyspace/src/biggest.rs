@@ -159,10 +159,10 @@ impl Keyspace {
         })
     }
 
-    /// Returns the bytes of the largest value that is no string, as far as it is listed.
+    /// Returns the bytes of the largest value that is no string, without compression and as far as it is listed.
     pub fn largest_collection(&self) -> usize {
         let collections = self.biggest().filter(|big| big.entry.value_type() != ValueType::String);
-        collections.map(|big| big.bytes).max().unwrap_or(0)
+        collections.map(|big| big.entry.plain_memory()).max().unwrap_or(0)
     }
 
     /// Returns whether [`Keyspace::look_for_big`] is in the middle of a walk.

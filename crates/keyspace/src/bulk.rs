@@ -30,6 +30,7 @@ pub struct Bulk<'k> {
 impl<'k> Bulk<'k> {
     /// Begins to store keys.
     pub fn new(keyspace: &'k mut Keyspace) -> Bulk<'k> {
+        keyspace.compression.is_storing_copy = true;
         Bulk { keyspace, waiting: Vec::with_capacity(AHEAD), next: 0, replaced: 0, are_same: |_, _| false }
     }
 
@@ -55,7 +56,9 @@ impl<'k> Bulk<'k> {
         clock: AccessClock,
     ) {
         self.keyspace.prefetch_insertion(db, at);
-        let record = Unlinked::create(self.keyspace.memory.of(at.slot), Draft { key, value, expiry, clock });
+        let mut draft = Draft::new(key, value, expiry, clock);
+        self.keyspace.add_tag(&mut draft, None);
+        let record = Unlinked::create(self.keyspace.memory.of(at.slot), draft);
         if self.waiting.len() < AHEAD {
             return self.waiting.push((db, at, record));
         }
@@ -95,6 +98,8 @@ impl<'k> Bulk<'k> {
 impl Drop for Bulk<'_> {
     fn drop(&mut self) {
         self.link_all();
+        self.keyspace.compression.is_storing_copy = false;
+        self.keyspace.compress_all_written();
     }
 }
 

@@ -69,6 +69,9 @@ pub(crate) struct Round {
     heap: Vec<usize>,
     /// Whether free pages are to be given back, however few they are.
     is_asked: bool,
+    /// Whether the next round closes holes and gives memory back however little that gains, and whether this one does.
+    wants_thorough: bool,
+    is_thorough: bool,
     /// The blocks that this round has looked at.
     moves: Moves,
     /// Set if this round, and if the next one, moves large records out of sparse pages, too.
@@ -165,6 +168,11 @@ impl Defragmenter {
         self.rounds.iter_mut().for_each(|round| round.is_asked = true);
     }
 
+    /// Has the next round give back all that it can: the keys have shrunk for good.
+    pub fn ask_to_be_thorough(&mut self) {
+        self.rounds.iter_mut().for_each(|round| (round.wants_thorough, round.is_asked) = (true, true));
+    }
+
     /// Has the next round move large records out of the pages that are sparse. It is called again and again while the general
     /// allocator wastes much: after a round that gained little, most calls do nothing.
     pub fn gather(&mut self, is_sparse: IsSparse) {
@@ -243,13 +251,16 @@ impl Round {
                 return moves;
             }
             NextStep::EndEvacuation(from) => self.end_evacuation(arena, from),
-            NextStep::Trim => match arena.trim_step() {
+            NextStep::Trim => match arena.trim_step(self.is_thorough) {
                 Some(pages) => progress.steps += 1 + pages * TRIM_COST,
                 None => {
                     if self.sparse.take().is_some() {
                         self.note_gain();
                     }
                     (self.left, self.idle_left) = (arena.fragmentation().1, arena.slab.idle());
+                    if self.is_thorough {
+                        memory.drop_spare();
+                    }
                     self.next = NextStep::BeginRound;
                     progress.done = true;
                 }
@@ -260,7 +271,7 @@ impl Round {
 
     /// Starts a round if enough memory is unused. Returns whether there is something to do.
     fn begin(&mut self, arena: &mut Arena) -> bool {
-        self.sparse = self.gathers.take();
+        (self.sparse, self.is_thorough) = (self.gathers.take(), std::mem::take(&mut self.wants_thorough));
         (self.moves, self.gathered) = Default::default();
         let ((resident, unused), least) = (arena.fragmentation(), arena.least_unused());
         let grown = unused > self.left + self.left / 4 + least;
@@ -269,6 +280,7 @@ impl Round {
         self.left = unused.min(self.left - self.left / 512);
         // A round for large records walks over all keys anyway, so a smaller gain is worth it.
         let has_gain = match self.sparse {
+            _ if self.is_thorough => unused > (least / 8).max(resident / 32),
             Some(_) => unused > least.max(resident / 32),
             None => grown && unused * 8 >= resident,
         };

@@ -138,7 +138,7 @@ impl<T: Collection> Edit<'_, T> {
             Parts::Large(large) => NewValue::Large(large),
         };
         let expiry = self.spot.record.and_then(Record::expiry);
-        let draft = Draft { key: self.spot.key.bytes, value, expiry, clock: self.spot.clock };
+        let draft = Draft::new(self.spot.key.bytes, value, expiry, self.spot.clock);
         let stored = match self.spot.store(draft) {
             Replaced::Old => Stored::Changed,
             Replaced::New => Stored::Made,

@@ -1,38 +1,40 @@
 //! A key and its value, as found in the table. `record.rs` reads the key and the value themselves.
 
+use crate::compress::Decompressed;
 use crate::keyspace::Keyspace;
 use crate::memory::block_of;
 use crate::record::{buffer_memory, Record};
 use crate::value::{AccessClock, OwnedRecord, OwnedValue, ValueRef, ValueType};
+use compression::Savings;
 use datatypes::extension::ExtensionRef;
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
 use datatypes::set::SetRef;
 use datatypes::sorted_set::SortedSetRef;
+use datatypes::stored::Nodes;
 use datatypes::stream::StreamRef;
-use std::marker::PhantomData;
 
 /// A key and its value.
 #[derive(Clone, Copy)]
 pub struct Entry<'a> {
     pub(crate) record: Record,
-    /// The entry borrows the keyspace, so the record stays as long as the entry lives.
-    keyspace: PhantomData<&'a ()>,
+    /// Where a compressed value is read. The entry borrows the keyspace, so the record stays as long as the entry lives.
+    pub(crate) decompressed: Option<&'a Decompressed>,
 }
 
 impl Keyspace {
     /// Returns the entry of a record that was just found here. Nothing can change the keyspace while it lives.
     #[inline]
     pub(crate) fn entry(&self, record: Record) -> Entry<'_> {
-        Entry { record, keyspace: PhantomData }
+        self.memory.decompressed.entry(record)
     }
 }
 
 impl Record {
-    /// Returns an entry that cannot outlive this pointer, for a look within one function.
+    /// Returns an entry that cannot outlive this pointer, for a look within one function. It cannot read a compressed value.
     #[inline]
     pub(crate) fn entry(&self) -> Entry<'_> {
-        Entry { record: *self, keyspace: PhantomData }
+        Entry { record: *self, decompressed: None }
     }
 }
 
@@ -78,9 +80,37 @@ impl Entry<'_> {
     /// Returns the bytes that the key and its value take, with their place in the table (MEMORY
     /// USAGE).
     pub fn memory(self) -> usize {
-        // The sum has the record's block, a boxed value, and the key's share
-        // of the table.
-        let boxed = match self.value() {
+        // The sum has the record's block, a boxed value, and the key's share of the table.
+        block_of(self.record.size()) + if self.record.is_boxed() { self.boxed_memory() } else { 0 } + 10
+    }
+
+    /// Returns what [`Entry::memory`] would be without compression. Replies, copies and payloads are about that large.
+    pub fn plain_memory(self) -> usize {
+        self.memory() + if self.record.is_tagged() { self.savings().saved() } else { 0 }
+    }
+
+    /// Returns the bytes of a string, or the elements of a list, set, sorted set or hash. Nothing is decompressed for that.
+    pub fn length(self) -> Option<usize> {
+        match (self.record.header(), self.value_type()) {
+            (None, _) => self.value().length(),
+            (Some(header), ValueType::String) => Some(header.len),
+            (Some(_), ValueType::Extension) => None,
+            (Some(header), _) => Some(header.elements),
+        }
+    }
+
+    /// Returns the sizes of what is compressed of the value.
+    pub(crate) fn savings(self) -> Savings {
+        match self.record.is_boxed().then(|| self.value()) {
+            None => self.record.savings(),
+            Some(ValueRef::List(ListRef::Large(list))) => list.savings(),
+            Some(ValueRef::Stream(stream)) => stream.savings(),
+            Some(_) => Savings::default(),
+        }
+    }
+
+    fn boxed_memory(self) -> usize {
+        match self.value() {
             ValueRef::Str(string) => string.shared.map_or(0, buffer_memory),
             ValueRef::List(ListRef::Large(list)) => list.memory(),
             ValueRef::Set(SetRef::Large(set)) => set.memory(),
@@ -89,7 +119,6 @@ impl Entry<'_> {
             ValueRef::Stream(StreamRef::Large(stream)) => stream.memory(),
             ValueRef::Extension(ExtensionRef::Large(boxed)) => boxed.memory(),
             _ => 0,
-        };
-        block_of(self.record.size()) + boxed + 10
+        }
     }
 }

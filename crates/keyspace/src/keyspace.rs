@@ -11,6 +11,7 @@
 
 use crate::adaptive::Adaptive;
 use crate::biggest::Biggest;
+use crate::compress::{Compression, Decompressed};
 use crate::cursor::Cursor;
 use crate::database::{Database, GROUP};
 use crate::defragment::Defragmenter;
@@ -157,6 +158,7 @@ pub struct Keyspace {
     pub(crate) observer: Observer,
     pub(crate) pins: Pins,
     pub(crate) biggest: Biggest,
+    pub(crate) compression: Compression,
     /// The adaptive policy of eviction, while it is in force.
     pub(crate) adaptive: Option<Box<Adaptive>>,
 }
@@ -188,6 +190,7 @@ impl Keyspace {
             observer: Observer::default(),
             pins: Pins::default(),
             biggest: Biggest::default(),
+            compression: Compression::default(),
             adaptive: None,
         }
     }
@@ -252,7 +255,10 @@ impl Keyspace {
     /// Prefetches what a large collection keeps of these members (or fields), which are about to be looked up: the
     /// fourth stage, for several commands in a row on one key.
     pub fn prefetch_members<'m>(&self, db: u16, key: Key<'_>, members: impl Iterator<Item = &'m [u8]>) {
-        let Some(record) = self.find_record(db, key.place, key.bytes) else { return };
+        let Some(record) = self.find_record(db, key.place, key.bytes).filter(|record| record.is_boxed())
+        else {
+            return;
+        };
         let dict = match self.entry(record).value() {
             ValueRef::Hash(HashRef::Large(hash)) => hash.dict(),
             ValueRef::Set(SetRef::Large(set)) => set.dict(),
@@ -290,7 +296,7 @@ impl Keyspace {
         expiry: Option<u64>,
         clock: AccessClock,
     ) -> Replaced {
-        let draft = Draft { key, value, expiry, clock };
+        let draft = Draft::new(key, value, expiry, clock);
         match self.find_record(db, at, key) {
             Some(old) => {
                 self.replace_record(db, at, old, draft);
@@ -308,7 +314,8 @@ impl Keyspace {
     }
 
     /// Inserts a key that is not there.
-    pub(crate) fn insert_record(&mut self, db: u16, at: Place, draft: Draft<'_>) -> Record {
+    pub(crate) fn insert_record(&mut self, db: u16, at: Place, mut draft: Draft<'_>) -> Record {
+        self.add_tag(&mut draft, None);
         self.adaptive.iter_mut().for_each(|adaptive| adaptive.prefetch_trace(db, at));
         let new = Unlinked::create(self.memory.of(at.slot), draft);
         let record = self.link(db, at, new);
@@ -348,6 +355,9 @@ impl Keyspace {
         self.touched(db, slot, record, false);
         if self.memory.grown > self.biggest.bound() {
             self.note_big(db, slot, record);
+        }
+        if record.is_tagged() {
+            self.note_written(db, slot, record);
         }
     }
 
@@ -411,7 +421,8 @@ impl Keyspace {
     }
 
     /// Overwrites the value of a key. Nothing of `draft` may lie in `old`.
-    pub(crate) fn replace_record(&mut self, db: u16, at: Place, old: Record, draft: Draft<'_>) {
+    pub(crate) fn replace_record(&mut self, db: u16, at: Place, old: Record, mut draft: Draft<'_>) {
+        self.add_tag(&mut draft, Some(old));
         let before = old.volatility();
         if self.pins.has(db, at, old) {
             self.keep_pinned(db, at, old);
@@ -478,8 +489,16 @@ impl Keyspace {
             _ => {
                 // With an expiry, or without, the record has another size. So it is made anew with the same value.
                 let (clock, mut bytes) = (record.clock(), Vec::new());
-                let value = record.take_value(self.memory.of(at.slot)).into_new(&mut bytes);
-                self.replace_record(db, at, record, Draft { key: key.bytes, value, expiry, clock });
+                let (value, tag) = match self.copy_compressed(record, &mut bytes) {
+                    Some(tag) => (record.with_bytes(&bytes), Some(tag)),
+                    None => (record.take_value(self.memory.of(at.slot)).into_new(&mut bytes), None),
+                };
+                self.replace_record(
+                    db,
+                    at,
+                    record,
+                    Draft { tag, ..Draft::new(key.bytes, value, expiry, clock) },
+                );
             }
         }
     }
@@ -487,7 +506,7 @@ impl Keyspace {
     /// Appends `tail` to a string, which becomes [`Form::Raw`]. Returns its new length, or `None` if there is no such
     /// key.
     pub fn append(&mut self, db: u16, at: Place, key: &[u8], tail: &[u8]) -> Option<usize> {
-        let len = self.find(db, at, key).map(|entry| entry.string().bytes.len())?;
+        let len = self.find(db, at, key)?.length()?;
         self.write_range(db, at, key, len, tail)
     }
 
@@ -513,6 +532,7 @@ impl Keyspace {
         offset: usize,
         bytes: &[u8],
     ) -> usize {
+        let record = self.make_plain(db, key.place, record);
         let string = record.entry().string();
         let (old, end) = (string.bytes.len(), offset + bytes.len());
         let len = old.max(end);
@@ -540,7 +560,7 @@ impl Keyspace {
                 false => NewValue::Copy(&buffer, Form::Raw),
             };
             let (expiry, clock) = (record.expiry(), record.clock());
-            self.replace_record(db, key.place, record, Draft { key: key.bytes, value, expiry, clock });
+            self.replace_record(db, key.place, record, Draft::new(key.bytes, value, expiry, clock));
         }
         len
     }
@@ -673,7 +693,8 @@ impl Keyspace {
         let (Some(first), Some(Some(database))) = (cursor.slot(), self.databases.get(usize::from(db))) else {
             return end;
         };
-        let seed = self.setup.hash_seed;
+        // A scan may show all values, so it keeps the plain bytes of one at a time.
+        let (seed, mut decompressed) = (self.setup.hash_seed, Decompressed::new(self.memory.node()));
         let (mut seen, mut prefix) = (0, cursor.prefix());
         let mut from = first.get().max(slots.start);
         while from < slots.end {
@@ -690,7 +711,8 @@ impl Keyspace {
             let table = &database.slots[slot.index()];
             let next = table.walk(&|key| hash(seed, key), prefix, budget - seen, |_, record| {
                 seen += 1;
-                f(self.entry(record));
+                f(decompressed.entry(record));
+                decompressed.clear();
             });
             if next >> crate::cursor::PREFIX_BITS == 0 {
                 return Cursor::within(slot, next);
@@ -760,6 +782,9 @@ impl Keyspace {
         self.replacements += 1;
         if self.len(db) > 0 {
             self.note_flushed();
+            if self.compression.is_active && self.databases_with_keys() == [db] {
+                self.retire_dictionary(false);
+            }
         }
         let Some(database) = &mut self.databases[usize::from(db)] else { return };
         let mut from = 0;
@@ -777,6 +802,7 @@ impl Keyspace {
     /// Empties all databases.
     pub fn flush_all(&mut self) {
         (0..self.setup.databases).for_each(|db| self.flush_db(db));
+        self.retire_dictionary(true);
     }
 
     /// Tells clients that watch keys of a database that it gets the contents of another one, or none.
@@ -1063,7 +1089,7 @@ impl Keyspace {
     /// Frees all keys. Returns the blocks that belong to other cores.
     pub(crate) fn dismantle(&mut self) -> Vec<FreeChain> {
         std::mem::take(&mut self.garbage.dropped).into_iter().for_each(|dropped| self.free_table(dropped));
-        self.flush_all();
+        (0..self.setup.databases).for_each(|db| self.flush_db(db));
         while self.background(usize::MAX) {}
         self.memory.take_foreign().collect()
     }

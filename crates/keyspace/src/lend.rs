@@ -86,6 +86,7 @@ fn rows_of(slices: u64, cores: u8) -> impl Iterator<Item = Slot> {
 impl Keyspace {
     /// Takes a slot out of all databases, so that it can be sent to another core.
     pub fn detach(&mut self, slot: Slot) -> LentSlot {
+        self.compress_all_written();
         let mut parts = Vec::new();
         for (db, database) in self.databases.iter_mut().enumerate() {
             if let Some(database) = database.as_mut().filter(|db| db.slots[slot.index()].keys > 0) {
@@ -108,6 +109,7 @@ impl Keyspace {
     /// Takes over a slot that arrives from another core, or comes back.
     pub fn attach(&mut self, lent: LentSlot) {
         self.memory.accept(lent.node);
+        self.note_arrival(false);
         self.memory.join_large(lent.slot, lent.large);
         self.watch.join(lent.slot, lent.interest);
         self.pins.join(lent.pins);
@@ -122,6 +124,7 @@ impl Keyspace {
     /// Takes out all keys of this core. No slot of it may be lent, and no value may be read in steps.
     pub fn lend_all(&mut self) -> LentKeys {
         assert!(self.pins.is_empty(), "whoever reads a value in steps keeps its key busy");
+        self.compress_all_written();
         if is_planted(Bug::LoanRestartsExpiry) {
             self.expiry_walk.begin_anew();
         }
@@ -165,6 +168,7 @@ impl Keyspace {
     /// Takes over all that comes with keys, but for their tables.
     fn join(&mut self, lent: &mut LentKeys) {
         self.memory.accept(lent.node);
+        self.note_arrival(false);
         self.watch.merge(lent.watch.take());
         self.biggest.join(std::mem::take(&mut lent.big));
         self.observer.join(std::mem::take(&mut lent.changes));
@@ -183,6 +187,7 @@ impl Keyspace {
 
     /// Gives another core's keys back to what [`Keyspace::borrow_all`] has returned.
     pub fn return_all(&mut self, mut lent: LentKeys) -> LentKeys {
+        self.compress_all_written();
         self.memory.accept(lent.node);
         let (cores, is_theirs) = (self.setup().cores, self.slots_of(lent.slices));
         lent.watch = self.watch.split_off(|| {

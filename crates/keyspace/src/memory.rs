@@ -33,7 +33,9 @@ pub use node::NodeMemory;
 pub(crate) use slab::{Slab, MAX_SLAB};
 
 use crate::chunk::Chunk;
+use crate::compress::{Compressed, Decompressed};
 use crate::keyspace::MemoryUse;
+use compression::Savings;
 use datatypes::footprint::allocated;
 use datatypes::gather::IsSparse;
 use slot::{Slot, SLOTS_IN_A_ROW, SLOT_COUNT};
@@ -117,6 +119,10 @@ pub(crate) struct Memory {
     returned: Vec<FreeChain>,
     /// While large records are moved out of sparse pages: which pages are sparse.
     pub(crate) sparse: Option<IsSparse>,
+    /// What this core has compressed, less what it has freed of that.
+    pub(crate) compressed: Compressed,
+    /// The plain bytes of the compressed values that are being read.
+    pub(crate) decompressed: Decompressed,
 }
 
 #[inline(always)]
@@ -179,6 +185,8 @@ impl Memory {
             foreign: Vec::new(),
             returned: Vec::new(),
             sparse: None,
+            compressed: Compressed::default(),
+            decompressed: Decompressed::new(node),
         }
     }
 
@@ -244,6 +252,7 @@ impl Memory {
         self.spare.take_if(|_| slices == 0);
     }
 
+    #[inline]
     pub(crate) fn node(&self) -> &NodeMemory {
         &self.node
     }
@@ -303,6 +312,11 @@ impl Memory {
         is_needed && !std::mem::replace(&mut self.is_chunk_asked, true)
     }
 
+    /// Gives the spare chunk back to the system.
+    pub(crate) fn drop_spare(&mut self) {
+        self.spare = None;
+    }
+
     /// Keeps the populated chunk that was asked for, until the next need.
     pub(crate) fn supply(&mut self, chunk: Chunk) {
         (self.spare, self.is_chunk_asked) = ((self.slices != 0).then_some(chunk), false);
@@ -320,6 +334,13 @@ impl Memory {
     pub(crate) fn count_large(&mut self, bytes: i64) {
         self.large[row_of(self.slot)] += bytes;
         self.used += bytes;
+    }
+
+    /// Adds a value with these compressed bytes to the counts, or takes it out if `sign` is negative.
+    pub(crate) fn count_compressed(&mut self, savings: Savings, sign: i64) {
+        let Compressed { values, plain, stored } = &mut self.compressed;
+        *values += sign * i64::from(savings.stored > 0);
+        (*plain, *stored) = (*plain + sign * savings.plain, *stored + sign * savings.stored);
     }
 
     /// Notes that a record gives up the buffer of its string.

@@ -6,6 +6,8 @@
 //!     head     type 3 bits | parts expire | has an expiry | form 2 bits | boxed     lengths are LEB128
 //! ```
 //!
+//! The value may begin with a tag, and be compressed (`record/tag.rs`).
+//!
 //! The boxed value of a string is an `Arc<Vec<u8>>`. The boxed value of a collection is the `Box` in the [`Large`] of
 //! its type. The pointer is aligned, so that a reference to it can be given out.
 //!
@@ -20,10 +22,13 @@
 
 #![allow(unsafe_code)]
 
+mod tag;
+
 use crate::entry::Entry;
 use crate::memory::{same_block, Memory};
 use crate::value::{AccessClock, Form, NewValue, OwnedValue, StrRef, ValueRef, INLINE_MAX};
 use crate::volatile::Volatility;
+use compression::{Savings, State};
 use datatypes::collection::{Large, Parts, ValueType};
 use datatypes::extension::ExtensionRef;
 use datatypes::footprint::{allocated, of_vector};
@@ -35,6 +40,8 @@ use datatypes::sorted_set::SortedSetRef;
 use datatypes::stream::StreamRef;
 use std::ptr::{null_mut, NonNull};
 use std::sync::Arc;
+use tag::TAG;
+pub(crate) use tag::{Header, Tag};
 
 /// A pointer to a record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,7 +55,9 @@ unsafe impl Send for Record {}
 pub(crate) struct Unlinked(Record);
 
 const TYPE: u8 = 0x07;
-const _: () = assert!(ValueType::ALL.len() <= TYPE as usize + 1, "a further type is an `Extension`");
+/// This type in the head says that the value begins with a tag, which has the real one.
+const TAGGED: u8 = TYPE;
+const _: () = assert!(ValueType::ALL.len() <= TAGGED as usize, "a further type is an `Extension`");
 const PARTS_EXPIRE: u8 = 1 << 3;
 const EXPIRES: u8 = 1 << 4;
 const FORM: u32 = 5;
@@ -62,7 +71,7 @@ const EXPIRY: usize = 8;
 struct Offsets {
     key: usize,
     key_len: usize,
-    /// The length of an inline value, or 0 for a boxed one.
+    /// The length of the tag and of an inline value.
     value_len: usize,
 }
 
@@ -96,6 +105,14 @@ impl Boxed {
             Boxed::Large(large) => large.memory() as i64,
         }
     }
+
+    /// Returns the sizes of the value's compressed nodes.
+    fn savings(&self) -> Savings {
+        match self {
+            Boxed::Buffer(_) => Savings::default(),
+            Boxed::Large(large) => large.savings(),
+        }
+    }
 }
 
 /// Returns the bytes that the buffer of a large string takes, with its counts of references.
@@ -110,12 +127,41 @@ pub(crate) struct Draft<'a> {
     pub value: NewValue<'a>,
     pub expiry: Option<u64>,
     pub clock: AccessClock,
+    /// If this says that the value is compressed, its bytes are the header and the frame, and it is a user of the dictionary already.
+    pub tag: Option<Tag>,
 }
 
-impl Draft<'_> {
+impl<'a> Draft<'a> {
+    #[inline]
+    pub(crate) fn new(
+        key: &'a [u8],
+        value: NewValue<'a>,
+        expiry: Option<u64>,
+        clock: AccessClock,
+    ) -> Draft<'a> {
+        Draft { key, value, expiry, clock, tag: None }
+    }
+
+    fn is_compressed(&self) -> bool {
+        self.tag.is_some_and(|tag| tag.state == State::Compressed)
+    }
+
+    fn value_type(&self) -> ValueType {
+        match &self.value {
+            NewValue::Copy(..) | NewValue::Shared(..) => ValueType::String,
+            NewValue::Compact(value_type, ..) => *value_type,
+            NewValue::Large(large) => large.value_type(),
+        }
+    }
+
+    #[inline]
+    fn tag_len(&self) -> usize {
+        self.tag.map_or(0, |_| TAG)
+    }
+
     fn is_boxed(&self) -> bool {
         match &self.value {
-            NewValue::Copy(bytes, _) => bytes.len() > INLINE_MAX,
+            NewValue::Copy(bytes, _) => bytes.len() > INLINE_MAX && !self.is_compressed(),
             NewValue::Shared(buffer, _) => buffer.len() > INLINE_MAX,
             NewValue::Compact(..) => false,
             NewValue::Large(_) => true,
@@ -123,7 +169,7 @@ impl Draft<'_> {
     }
 
     /// Returns the bytes of a value that is to lie in the record.
-    fn inline(&self) -> &[u8] {
+    pub(crate) fn inline(&self) -> &[u8] {
         match &self.value {
             NewValue::Copy(bytes, _) | NewValue::Compact(_, _, bytes) => bytes,
             NewValue::Shared(buffer, _) => buffer,
@@ -132,12 +178,12 @@ impl Draft<'_> {
     }
 
     fn head(&self) -> u8 {
-        let (value_type, form) = match &self.value {
-            NewValue::Copy(_, form) | NewValue::Shared(_, form) => (ValueType::String, form_bits(*form)),
-            NewValue::Compact(value_type, form, _) => (*value_type, (form & 3) << FORM),
-            NewValue::Large(large) => (large.value_type(), 0),
+        let form = match &self.value {
+            NewValue::Copy(_, form) | NewValue::Shared(_, form) => form_bits(*form),
+            NewValue::Compact(_, form, _) => (form & 3) << FORM,
+            NewValue::Large(_) => 0,
         };
-        value_type as u8
+        self.tag.map_or(self.value_type() as u8, |_| TAGGED)
             | form
             | if self.expiry.is_some() { EXPIRES } else { 0 }
             | if self.is_boxed() { BOXED } else { 0 }
@@ -148,9 +194,9 @@ impl Draft<'_> {
         let expiry = if self.expiry.is_some() { EXPIRY } else { 0 };
         let key = varint_len(self.key.len()) + self.key.len();
         if self.is_boxed() {
-            return BOXED_FRONT + expiry + key;
+            return BOXED_FRONT + expiry + key + self.tag_len();
         }
-        let value = self.inline().len();
+        let value = self.tag_len() + self.inline().len();
         INLINE_FRONT + expiry + key + varint_len(value) + value
     }
 }
@@ -182,6 +228,7 @@ impl Unlinked {
     /// Frees the record. Returns its boxed value, which the caller may free later.
     pub(crate) fn free(self, memory: &mut Memory) -> Option<Boxed> {
         let Unlinked(record) = self;
+        record.release_compressed(memory);
         let (size, boxed) = (record.size(), record.take_box(record.value_type(), memory));
         memory.vacated += size as i64 + boxed.as_ref().map_or(0, Boxed::memory);
         // SAFETY: the block was allocated for a record of this size, and no table refers to it.
@@ -201,6 +248,7 @@ impl Record {
     pub(crate) unsafe fn replace(self, memory: &mut Memory, draft: Draft<'_>) -> (Record, Option<Boxed>) {
         let old = self.size();
         let new = draft.size();
+        self.release_compressed(memory);
         let (hits, boxed) = (self.hits(), self.take_box(self.value_type(), memory));
         if let Some(boxed) = &boxed {
             memory.vacated += boxed.memory();
@@ -237,13 +285,20 @@ impl Record {
             }
             at = self.write_varint(at, draft.key.len());
             if !boxed {
-                at = self.write_varint(at, draft.inline().len());
+                at = self.write_varint(at, draft.tag_len() + draft.inline().len());
             }
             std::ptr::copy_nonoverlapping(draft.key.as_ptr(), base.add(at), draft.key.len());
             at += draft.key.len();
+            if let Some(tag) = draft.tag {
+                base.add(at).cast::<[u8; TAG]>().write(tag.to_bytes(draft.value_type()));
+                at += TAG;
+            }
             if !boxed {
                 let value = draft.inline();
                 std::ptr::copy_nonoverlapping(value.as_ptr(), base.add(at), value.len());
+                if draft.is_compressed() {
+                    memory.count_compressed(self.savings(), 1);
+                }
                 return;
             }
             let value = match draft.value {
@@ -254,8 +309,17 @@ impl Record {
                 NewValue::Large(large) => Boxed::Large(large),
             };
             memory.add_large(value.memory());
+            self.count_nodes(memory, || value.savings(), 1);
             self.set_hits(0.0);
             self.put_box(value);
+        }
+    }
+
+    /// Adds the compressed nodes of a boxed value to the counts, or takes them out if `sign` is negative.
+    #[inline(always)]
+    fn count_nodes(self, memory: &mut Memory, savings: impl FnOnce() -> Savings, sign: i64) {
+        if self.is_tagged() {
+            memory.count_compressed(savings(), sign);
         }
     }
 
@@ -375,8 +439,13 @@ impl Record {
     fn parts(self) -> Offsets {
         let mut at = self.after_expiry();
         let key_len = self.read_varint(&mut at);
-        let value_len = if self.is_boxed() { 0 } else { self.read_varint(&mut at) };
+        let value_len = if self.is_boxed() { self.tag_len() } else { self.read_varint(&mut at) };
         Offsets { key: at, key_len, value_len }
+    }
+
+    #[inline]
+    fn tag_len(self) -> usize {
+        usize::from(self.is_tagged()) * TAG
     }
 
     /// Returns the size of the record in bytes, without its boxed value.
@@ -395,13 +464,42 @@ impl Record {
     /// Returns the type of the value.
     #[inline]
     pub(crate) fn value_type(self) -> ValueType {
-        ValueType::ALL[usize::from(self.head() & TYPE)]
+        match ValueType::ALL.get(usize::from(self.head() & TYPE)) {
+            Some(value_type) => *value_type,
+            None => self.tagged_type(),
+        }
     }
 
     /// Returns which compact encoding of its type an inline collection has.
     #[inline]
     fn compact_form(self) -> u8 {
         self.head() >> FORM & 3
+    }
+
+    #[inline]
+    fn string_form(self) -> Form {
+        match self.compact_form() {
+            0 => Form::Auto,
+            1 => Form::Raw,
+            _ => Form::Embstr,
+        }
+    }
+
+    /// Returns a value of this record's type and form that consists of other bytes.
+    pub(crate) fn with_bytes(self, bytes: &[u8]) -> NewValue<'_> {
+        match self.value_type() {
+            ValueType::String => NewValue::Copy(bytes, self.string_form()),
+            value_type => NewValue::Compact(value_type, self.compact_form(), bytes),
+        }
+    }
+
+    /// Returns the value of this record's type and form that has these plain bytes.
+    #[inline]
+    pub(crate) fn read_bytes(self, bytes: &[u8]) -> ValueRef<'_> {
+        match self.value_type() {
+            ValueType::String => ValueRef::Str(StrRef { bytes, shared: None, form: self.string_form() }),
+            value_type => ValueRef::of_compact(value_type, self.compact_form(), bytes),
+        }
     }
 
     /// Lends a collection of this type to a command that changes it. A compact one is copied into `scratch`, which is
@@ -414,8 +512,7 @@ impl Record {
             Some(Boxed::Buffer(_)) => unreachable!("strings are not lent"),
             None => {
                 let mut bytes = std::mem::take(scratch);
-                bytes.clear();
-                bytes.extend_from_slice(self.entry().inline());
+                self.read_plain(&memory.node().learner().shelf, &mut bytes);
                 Parts::Compact(self.compact_form(), bytes)
             }
         }
@@ -426,6 +523,7 @@ impl Record {
     pub(crate) fn return_large(self, memory: &mut Memory, large: Large) {
         assert!(self.is_boxed() && self.value_type() == large.value_type());
         memory.add_large(large.memory() as i64);
+        self.count_nodes(memory, || large.savings(), 1);
         // SAFETY: by the assertion; `lend` has left a null pointer in the field.
         unsafe { self.put_large(large) };
     }
@@ -463,6 +561,9 @@ impl Record {
         if !matches!(self.value_type(), ValueType::Hash | ValueType::Stream) {
             return None;
         }
+        if let Some(header) = self.header() {
+            return header.due;
+        }
         match self.entry().value() {
             ValueRef::Hash(hash) => hash.next_expiry(),
             ValueRef::Stream(stream) => stream.producers().and_then(|producers| producers.next_expiry()),
@@ -477,7 +578,7 @@ impl Record {
         Volatility {
             key: head & EXPIRES != 0,
             parts: head & PARTS_EXPIRE != 0,
-            is_hash: head & TYPE == ValueType::Hash as u8,
+            is_hash: self.value_type() == ValueType::Hash,
         }
     }
 
@@ -530,16 +631,29 @@ impl Record {
         }
     }
 
-    /// Writes into an inline value, which becomes [`Form::Raw`]. Panics if the value is too short.
-    pub(crate) fn overwrite(self, offset: usize, bytes: &[u8]) {
+    /// Writes into the tag or an inline value. Panics if they are too short.
+    #[inline]
+    fn write_stored(self, offset: usize, bytes: &[u8]) {
         let parts = self.parts();
-        assert!(!self.is_boxed() && offset + bytes.len() <= parts.value_len);
-        // SAFETY: inside of the value, by the assertion; the bytes are the caller's.
+        assert!(offset + bytes.len() <= parts.value_len);
+        // SAFETY: inside of the record, by the assertion; the bytes are the caller's.
         unsafe {
             let value = self.0.as_ptr().add(parts.key + parts.key_len + offset);
             std::ptr::copy_nonoverlapping(bytes.as_ptr(), value, bytes.len());
-            self.0.as_ptr().write(self.head() & !(3 << FORM) | form_bits(Form::Raw));
         }
+    }
+
+    /// Writes into an inline string, which becomes [`Form::Raw`]. Panics if it is too short, or compressed.
+    pub(crate) fn overwrite(self, offset: usize, bytes: &[u8]) {
+        assert!(!self.is_boxed() && !self.is_compressed());
+        self.write_stored(self.tag_len() + offset, bytes);
+        self.make_raw();
+    }
+
+    /// Makes a string [`Form::Raw`].
+    pub(crate) fn make_raw(self) {
+        // SAFETY: the head of a live record.
+        unsafe { self.0.as_ptr().write(self.head() & !(3 << FORM) | form_bits(Form::Raw)) };
     }
 
     /// Changes the boxed value of a string in place, after making the record the only owner of its buffer. The value
@@ -552,8 +666,7 @@ impl Record {
         memory.note_given_up(buffer);
         edit(Arc::make_mut(buffer));
         memory.add_large(buffer_memory(buffer) as i64);
-        // SAFETY: the head of a live record.
-        unsafe { self.0.as_ptr().write(self.head() & !(3 << FORM) | form_bits(Form::Raw)) };
+        self.make_raw();
     }
 
     /// Takes the boxed value out, if there is one, and leaves null. A string's record must then be freed or
@@ -586,24 +699,28 @@ impl Record {
             boxed
         };
         memory.count_large(-boxed.memory());
+        self.count_nodes(memory, || boxed.savings(), -1);
         if let Boxed::Buffer(buffer) = &boxed {
             memory.note_given_up(buffer);
         }
         Some(boxed)
     }
 
-    /// Takes the value out. The record must then be freed or overwritten without a look at its value.
+    /// Takes the value out, and decompresses it. The record must then be freed or overwritten without a look at its value.
     pub(crate) fn take_value(self, memory: &mut Memory) -> OwnedValue {
-        let (value_type, form) = (self.value_type(), self.compact_form());
-        let string_form =
-            if value_type == ValueType::String { self.entry().string().form } else { Form::default() };
+        let value_type = self.value_type();
+        let mut bytes = Vec::new();
         match self.take_box(value_type, memory) {
-            Some(Boxed::Buffer(buffer)) => OwnedValue::Shared(buffer, string_form),
-            Some(Boxed::Large(large)) => OwnedValue::Large(large),
-            None if value_type == ValueType::String => {
-                OwnedValue::Inline(self.entry().inline().to_vec(), string_form)
+            Some(Boxed::Buffer(buffer)) => return OwnedValue::Shared(buffer, self.string_form()),
+            Some(Boxed::Large(large)) => return OwnedValue::Large(large),
+            None => self.read_plain(&memory.node().learner().shelf, &mut bytes),
+        }
+        match value_type {
+            ValueType::String if bytes.len() > INLINE_MAX => {
+                OwnedValue::Shared(Arc::new(bytes), self.string_form())
             }
-            None => OwnedValue::Compact(value_type, form, self.entry().inline().to_vec()),
+            ValueType::String => OwnedValue::Inline(bytes, self.string_form()),
+            _ => OwnedValue::Compact(value_type, self.compact_form(), bytes),
         }
     }
 
@@ -626,19 +743,29 @@ impl Record {
         }
     }
 
+    /// Lets `change` move or recode the parts of a boxed value, if there is one. Its contents have to stay as they are.
+    pub(crate) fn rework<T>(self, memory: &mut Memory, change: impl FnOnce(&mut Boxed) -> T) -> Option<T> {
+        let orphaned = memory.orphaned;
+        let mut boxed = self.take_box(self.value_type(), memory)?;
+        let result = change(&mut boxed);
+        memory.count_large(boxed.memory());
+        self.count_nodes(memory, || boxed.savings(), 1);
+        // The record has not given a shared buffer up.
+        memory.orphaned = orphaned;
+        // SAFETY: `take_box` has left null in the field of this type.
+        unsafe { self.put_box(boxed) };
+        Some(result)
+    }
+
     /// Shows the blocks of a boxed value to a gathering.
     pub(crate) fn gather_value(self, memory: &mut Memory, gathering: &mut Gathering) {
-        let Some(mut boxed) = self.take_box(self.value_type(), memory) else { return };
-        match &mut boxed {
+        self.rework(memory, |boxed| match boxed {
             Boxed::Large(large) => large.gather(gathering),
             // A reply that is being sent may share the buffer.
             Boxed::Buffer(buffer) => {
                 Arc::get_mut(buffer).into_iter().for_each(|buffer| gathering.block(buffer))
             }
-        }
-        memory.count_large(boxed.memory());
-        // SAFETY: `take_box` has left null in the field of this type.
-        unsafe { self.put_box(boxed) };
+        });
     }
 
     /// Returns the pointer, which has 48 bits.
@@ -685,11 +812,36 @@ impl<'a> Entry<'a> {
         self.bytes(at, len)
     }
 
-    /// Returns the bytes of a value that lies in the record.
+    /// Returns the bytes behind the key.
     #[inline]
-    fn inline(self) -> &'a [u8] {
+    fn stored(self) -> &'a [u8] {
         let parts = self.record.parts();
         self.bytes(parts.key + parts.key_len, parts.value_len)
+    }
+
+    /// Returns the bytes behind the key and the tag.
+    #[inline]
+    pub(crate) fn untagged(self) -> &'a [u8] {
+        &self.stored()[self.record.tag_len()..]
+    }
+
+    /// Returns the plain bytes of a value that lies in the record.
+    #[inline]
+    fn inline(self) -> &'a [u8] {
+        match self.record.is_tagged() {
+            true => self.behind_tag(),
+            false => self.stored(),
+        }
+    }
+
+    #[inline(never)]
+    fn behind_tag(self) -> &'a [u8] {
+        match self.record.is_compressed() {
+            true => {
+                self.decompressed.expect("the keyspace reads no compressed value for itself").of(self.record)
+            }
+            false => self.untagged(),
+        }
     }
 
     /// Returns the value.
@@ -703,15 +855,7 @@ impl<'a> Entry<'a> {
             // SAFETY: the field holds null, or the pointer of a box of the type that the head names, which the record owns.
             unsafe { self.large_ref(value_type) }
         } else {
-            let (form, bytes) = (self.record.compact_form(), self.inline());
-            match value_type {
-                ValueType::List => ValueRef::List(ListRef::from_compact(form, bytes)),
-                ValueType::Set => ValueRef::Set(SetRef::from_compact(form, bytes)),
-                ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::from_compact(form, bytes)),
-                ValueType::Hash => ValueRef::Hash(HashRef::from_compact(form, bytes)),
-                ValueType::Extension => ValueRef::Extension(ExtensionRef::Compact(form, bytes)),
-                ValueType::String | ValueType::Stream => unreachable!("it has no compact form"),
-            }
+            ValueRef::of_compact(value_type, self.record.compact_form(), self.inline())
         }
     }
 
@@ -738,11 +882,7 @@ impl<'a> Entry<'a> {
     #[inline]
     pub(crate) fn string(self) -> StrRef<'a> {
         debug_assert!(self.record.value_type() == ValueType::String);
-        let form = match self.record.head() >> FORM & 3 {
-            0 => Form::Auto,
-            1 => Form::Raw,
-            _ => Form::Embstr,
-        };
+        let form = self.record.string_form();
         if self.record.is_boxed() {
             assert!(self.record.has_buffer());
             // SAFETY: the field holds an Arc that the record owns, aligned, as `&Arc` needs it.

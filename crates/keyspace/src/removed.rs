@@ -43,7 +43,7 @@ pub struct RemovedKey {
     pub expiry: Option<u64>,
     /// Its access clock.
     pub clock: AccessClock,
-    /// The bytes that it took.
+    /// The bytes that it took, or would have taken without compression.
     pub memory: usize,
 }
 
@@ -116,9 +116,10 @@ impl Keyspace {
         table.read(seed, budget, |_, record| {
             // The walk knows only the top bits of the hash.
             let place = Place { slot, hash: hash(seed, record.key()) };
-            if !skips(&Key { bytes: record.key(), place }) && f(record.entry()) {
+            if !skips(&Key { bytes: record.key(), place }) && f(self.entry(record)) {
                 taken.push(self.take_key(db, place, record));
             }
+            self.memory.decompressed.clear();
         });
         taken
     }
@@ -143,7 +144,7 @@ impl Keyspace {
 
     /// Takes the value out of a record, which then has to be freed or overwritten without a look at its value.
     pub(crate) fn take_key(&mut self, db: u16, place: Place, record: Record) -> RemovedKey {
-        let (expiry, clock, memory) = (record.expiry(), record.clock(), record.entry().memory());
+        let (expiry, clock, memory) = (record.expiry(), record.clock(), record.entry().plain_memory());
         let (key, value) = (record.key().to_vec(), Arc::new(record.take_value(self.memory.of(place.slot))));
         RemovedKey { db, place, key, value, expiry, clock, memory }
     }

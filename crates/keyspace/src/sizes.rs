@@ -8,7 +8,7 @@
 
 use crate::entry::Entry;
 use crate::keyspace::Keyspace;
-use crate::value::{ValueRef, ValueType};
+use crate::value::ValueType;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// So many keys are looked at, about. That takes a millisecond or two.
@@ -26,14 +26,7 @@ pub struct Sizes {
 
 /// Returns the type of a value and the class of its size.
 fn class_of(entry: Entry<'_>) -> Option<(u8, u64)> {
-    let size = match entry.value() {
-        ValueRef::Str(string) => string.bytes().len(),
-        ValueRef::List(list) => list.len(),
-        ValueRef::Set(set) => set.len(),
-        ValueRef::SortedSet(set) => set.len(),
-        ValueRef::Hash(hash) => hash.len(),
-        ValueRef::Stream(_) | ValueRef::Extension(_) => return None,
-    };
+    let size = entry.length()?;
     Some((entry.value_type() as u8, size.checked_ilog2().map_or(0, |power| 1 << power)))
 }
 

@@ -102,6 +102,7 @@ impl Keyspace {
             self.biggest = Default::default();
         }
         self.adapt_to_slices();
+        self.note_departure();
         given
     }
 
@@ -115,6 +116,7 @@ impl Keyspace {
         self.defragmenter.join(slice.defragmentation);
         self.biggest.limit_coverage(slice.biggest);
         self.eviction_sample.search.note_victim();
+        self.note_arrival(true);
         self.adapt_to_slices();
     }
 }

@@ -39,7 +39,7 @@ impl Spot<'_> {
             ExpiryChange::Keep => self.record.and_then(Record::expiry),
         };
         let clock = self.clock;
-        self.store(Draft { key: self.key.bytes, value, expiry, clock })
+        self.store(Draft::new(self.key.bytes, value, expiry, clock))
     }
 
     /// Stores a record that was taken, or copied with [`Entry::to_owned_record`]. The key counts as new even if it was
@@ -47,8 +47,10 @@ impl Spot<'_> {
     pub fn put(mut self, record: OwnedRecord) -> Replaced {
         let OwnedRecord { value, expiry, clock } = record;
         let mut bytes = Vec::new();
-        let draft = Draft { key: self.key.bytes, value: value.into_new(&mut bytes), expiry, clock };
+        let draft = Draft::new(self.key.bytes, value.into_new(&mut bytes), expiry, clock);
+        self.keyspace.compression.is_storing_copy = true;
         let replaced = self.store(draft);
+        self.keyspace.compression.is_storing_copy = false;
         if replaced == Replaced::Old {
             self.keyspace.note(Noted::Made, self.db, self.key.bytes);
         }
@@ -81,7 +83,7 @@ impl Spot<'_> {
     pub fn append(self, tail: &[u8]) -> usize {
         match self.record {
             Some(record) => {
-                let len = record.entry().string().bytes().len();
+                let len = record.entry().length().expect("a string has one");
                 self.keyspace.write_record(self.db, &self.key, record, len, tail)
             }
             None => {
@@ -98,7 +100,7 @@ impl Spot<'_> {
             Some(record) => record,
             None => {
                 let (value, clock) = (NewValue::Copy(b"", Form::Raw), self.clock);
-                let draft = Draft { key: self.key.bytes, value, expiry: None, clock };
+                let draft = Draft::new(self.key.bytes, value, None, clock);
                 self.insert(draft)
             }
         };
@@ -108,13 +110,7 @@ impl Spot<'_> {
 
     /// Makes a string [`Form::Raw`], if the key is there. Its bytes stay, so that is no change of the key.
     pub fn make_raw(self) {
-        match self.record {
-            Some(record) if record.is_boxed() => {
-                record.edit_box(self.keyspace.memory.of(self.key.place.slot), |_| ())
-            }
-            Some(record) => record.overwrite(0, &[]),
-            None => {}
-        }
+        self.record.into_iter().for_each(Record::make_raw);
     }
 
     /// Sets or clears the expiry. Returns whether the key is there.

@@ -637,7 +637,7 @@ mod tests {
     fn add(memory: &mut Memory, table: &mut Table, hash: u64) {
         let key = hash.to_le_bytes();
         let value = NewValue::Copy(b"", Form::Auto);
-        let draft = Draft { key: &key, value, expiry: None, clock: AccessClock::new(0) };
+        let draft = Draft::new(&key, value, None, AccessClock::new(0));
         let record = Unlinked::create(memory, draft);
         table.insert(memory, &rehash, hash, record);
     }
@@ -718,7 +718,7 @@ mod tests {
         unsafe { memory.free_block(filler) };
         let mut before = memory.usage().mapped;
         memory.arena(0).heaps[0].set_evacuation(0, false);
-        while memory.arena(0).trim_step().is_some() {}
+        while memory.arena(0).trim_step(false).is_some() {}
         before -= memory.usage().mapped;
         assert!(before > 30_000 * GRANULE as i64, "the first chunk is unmapped");
         assert!(hashes.iter().all(|&hash| table.find(hash, &hash.to_le_bytes()).is_some()));

@@ -64,6 +64,33 @@ pub enum ValueRef<'a> {
     Extension(ExtensionRef<'a>),
 }
 
+impl ValueRef<'_> {
+    /// Returns a small collection: of this type, with the number of its compact encoding, and its bytes.
+    #[inline(always)]
+    pub(crate) fn of_compact(value_type: ValueType, form: u8, bytes: &[u8]) -> ValueRef<'_> {
+        match value_type {
+            ValueType::List => ValueRef::List(ListRef::from_compact(form, bytes)),
+            ValueType::Set => ValueRef::Set(SetRef::from_compact(form, bytes)),
+            ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::from_compact(form, bytes)),
+            ValueType::Hash => ValueRef::Hash(HashRef::from_compact(form, bytes)),
+            ValueType::Extension => ValueRef::Extension(ExtensionRef::Compact(form, bytes)),
+            ValueType::String | ValueType::Stream => unreachable!("it has no compact form"),
+        }
+    }
+
+    /// Returns the bytes of a string, or the elements of a list, set, sorted set or hash.
+    pub(crate) fn length(self) -> Option<usize> {
+        match self {
+            ValueRef::Str(string) => Some(string.bytes.len()),
+            ValueRef::List(list) => Some(list.len()),
+            ValueRef::Set(set) => Some(set.len()),
+            ValueRef::SortedSet(set) => Some(set.len()),
+            ValueRef::Hash(hash) => Some(hash.len()),
+            ValueRef::Stream(_) | ValueRef::Extension(_) => None,
+        }
+    }
+}
+
 /// A value of one type as it is read.
 pub trait Readable<'a>: Sized {
     /// Returns the value if it has this type.
@@ -245,14 +272,7 @@ impl OwnedValue {
             OwnedValue::Shared(buffer, form) => {
                 ValueRef::Str(StrRef { bytes: buffer, shared: Some(buffer), form: *form })
             }
-            OwnedValue::Compact(value_type, form, bytes) => match value_type {
-                ValueType::List => ValueRef::List(ListRef::from_compact(*form, bytes)),
-                ValueType::Set => ValueRef::Set(SetRef::from_compact(*form, bytes)),
-                ValueType::SortedSet => ValueRef::SortedSet(SortedSetRef::from_compact(*form, bytes)),
-                ValueType::Hash => ValueRef::Hash(HashRef::from_compact(*form, bytes)),
-                ValueType::Extension => ValueRef::Extension(ExtensionRef::Compact(*form, bytes)),
-                ValueType::String | ValueType::Stream => unreachable!("it has no compact form"),
-            },
+            OwnedValue::Compact(value_type, form, bytes) => ValueRef::of_compact(*value_type, *form, bytes),
             OwnedValue::Large(large) => match large {
                 Large::List(list) => ValueRef::List(ListRef::Large(list)),
                 Large::Set(set) => ValueRef::Set(SetRef::Large(set)),

@@ -313,6 +313,9 @@ impl<'k> View<'k> {
 
     #[inline]
     fn touch(&mut self, record: Record) {
+        if record.is_tagged() {
+            self.keyspace.note_tagged_use(record, !matches!(self.access.touch, Touch::No | Touch::NoLfu));
+        }
         match self.access.touch {
             Touch::No | Touch::NoLfu | Touch::Lrm => {}
             Touch::Lru => record.set_clock(AccessClock::lru(self.now_ms)),

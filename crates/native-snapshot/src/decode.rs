@@ -17,6 +17,7 @@ use datatypes::list::{List, Quicklist};
 use datatypes::listpack::Listpack;
 use datatypes::set::Set;
 use datatypes::sorted_set::{Added, Conditions, SortedSet};
+use datatypes::stored::Nodes;
 use rdb::read::Reader;
 use rdb::{kind, write, Corrupt as WrongValue, Limits, Value};
 
@@ -126,6 +127,9 @@ impl Decoder {
                     ArchivedKind::Element if !bytes.is_empty() => list.push_plain_node(bytes.to_vec()),
                     _ => return Err(Corrupt::Columns),
                 }
+                if limits.compresses_lists {
+                    list.compress_loaded();
+                }
                 *left -= 1;
             }
             Decoder::Set { set, left } => {
@@ -161,7 +165,7 @@ impl Decoder {
                 }
                 *left -= 1;
             }
-            Decoder::Stream(stream) => stream.advance(input)?,
+            Decoder::Stream(stream) => stream.advance(input, limits)?,
             Decoder::Extension(value) => value.advance(input, limits)?,
         }
         Ok(())

@@ -4,7 +4,9 @@
 use crate::columns::Input;
 use crate::v1::NONE;
 use crate::Corrupt;
+use datatypes::stored::Nodes;
 use datatypes::stream::{ConsumerId, Counters, GroupMut, Stream, StreamId, Window};
+use rdb::Limits;
 
 /// The state of reading a stream.
 pub(crate) struct StreamDecoder {
@@ -60,7 +62,7 @@ impl StreamDecoder {
     }
 
     /// Reads one piece of a stream that is not complete.
-    pub fn advance(&mut self, input: &mut Input<'_>) -> Result<(), Corrupt> {
+    pub fn advance(&mut self, input: &mut Input<'_>, limits: &Limits) -> Result<(), Corrupt> {
         let next = match self.next {
             Next::Node { left: 0 } => {
                 let counters = Counters {
@@ -79,6 +81,9 @@ impl StreamDecoder {
                 let (master, bytes) = (id(input)?, input.text()?);
                 if !self.stream.restore_node(master, bytes.to_vec()) {
                     return wrong("a node's entries are broken, or it is there twice");
+                }
+                if limits.compresses_streams {
+                    self.stream.compress_loaded();
                 }
                 Next::Node { left: left - 1 }
             }

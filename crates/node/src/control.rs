@@ -160,6 +160,8 @@ pub enum ToAdmin {
     ConfigApplied(u64),
     /// The core needs a chunk of memory soon.
     ChunkNeeded,
+    /// The samples for a dictionary of compression are complete.
+    Train(Box<keyspace::Training>),
     /// A client has changed libraries, and its reply waits for [`FromControl::LibrariesShared`].
     LibrariesChanged,
     /// A client has changed indexes, and its reply waits for [`FromControl::DefinitionsShared`].

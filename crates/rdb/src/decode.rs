@@ -39,6 +39,7 @@ use datatypes::list::{End, List, Quicklist};
 use datatypes::listpack::{self, Item};
 use datatypes::set::Set;
 use datatypes::sorted_set::{Added, Conditions, SortedSet};
+use datatypes::stored::Nodes;
 use std::borrow::Cow;
 
 /// How many bytes of the budget an element costs in addition to its own.
@@ -109,6 +110,9 @@ impl Decoder {
                     kind::LIST_ZIPLISTS => list.push_packed_node(from_ziplist(&input.string()?)?),
                     _ => node(input, list)?,
                 }
+                if limits.compresses_lists {
+                    list.compress_loaded();
+                }
                 *left -= 1;
             }
             State::Set { kind, left, set } => {
@@ -148,7 +152,7 @@ impl Decoder {
             }
             State::Hash(hash) => return Ok(hash.advance(input, limits)?.map(Value::Hash)),
             State::Template(hash) => return Ok(hash.advance(input, limits)?.map(Value::Hash)),
-            State::Stream(stream) => return Ok(stream.advance(input)?.map(Value::Stream)),
+            State::Stream(stream) => return Ok(stream.advance(input, limits)?.map(Value::Stream)),
             State::Module(module) => return Ok(module.advance(input)?.map(Value::Extension)),
         }
         Ok(None)

@@ -21,7 +21,8 @@
 
 use crate::read::Reader;
 use crate::value::kind;
-use crate::Corrupt;
+use crate::{Corrupt, Limits};
+use datatypes::stored::Nodes;
 use datatypes::stream::{ConsumerId, Counters, GroupMut, Stream, StreamId, Window, RELEASED};
 
 /// The number of entries read that means "not known".
@@ -58,7 +59,11 @@ impl StreamDecoder {
     }
 
     /// Reads one piece. Returns the stream if that was the last.
-    pub(crate) fn advance(&mut self, input: &mut Reader<'_>) -> Result<Option<Stream>, Corrupt> {
+    pub(crate) fn advance(
+        &mut self,
+        input: &mut Reader<'_>,
+        limits: &Limits,
+    ) -> Result<Option<Stream>, Corrupt> {
         // Each arm only borrows its state and returns the next one, so that an error leaves the state unchanged.
         let next = match &mut self.next {
             Next::NodeCount => Next::Node(input.length()?),
@@ -70,6 +75,9 @@ impl StreamDecoder {
                 let bytes = input.listpack()?.into_owned();
                 if !self.stream.restore_node(StreamId::from_bytes(master), bytes) {
                     return Err(Corrupt::Stream("a node's entries are broken, or it is there twice"));
+                }
+                if limits.compresses_streams {
+                    self.stream.compress_loaded();
                 }
                 Next::Node(*left - 1)
             }

@@ -23,6 +23,10 @@ pub struct Limits {
     pub string_bytes: usize,
     /// Whether a payload may have zeros in place of its checksum, as Redis 8 sends it in an atomic slot migration.
     pub checksum_is_optional: bool,
+    /// Whether the nodes of lists are compressed as they come. A list may be larger than the memory without that.
+    pub compresses_lists: bool,
+    /// The same for streams.
+    pub compresses_streams: bool,
 }
 
 impl Limits {
@@ -35,6 +39,8 @@ impl Limits {
             sorted_set: sorted_set::Limits::with_seed(hash_seed),
             string_bytes: STRING_BYTES,
             checksum_is_optional: false,
+            compresses_lists: false,
+            compresses_streams: false,
         }
     }
 }

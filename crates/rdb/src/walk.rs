@@ -147,11 +147,11 @@ impl Cursor {
                 (to < text.len()).then_some(Cursor::Text(to))
             }
             (Cursor::Nodes(from), ValueRef::List(ListRef::Large(list))) => {
-                for (number, node) in list.nodes().enumerate().skip(from) {
+                for (number, node) in (from..).zip(list.nodes_from(from)) {
                     if sink.is_step_over() {
                         return Some(Cursor::Nodes(number));
                     }
-                    sink.list_node(node);
+                    sink.list_node(node.get());
                 }
                 None
             }
@@ -215,7 +215,7 @@ impl StreamCursor {
                         if sink.is_step_over() {
                             return Some(StreamCursor::Nodes(master));
                         }
-                        sink.stream_part(StreamPart::Node(master, bytes));
+                        sink.stream_part(StreamPart::Node(master, &bytes));
                     }
                     sink.stream_part(StreamPart::EndOfNodes(stream));
                     StreamCursor::Groups(0)

@@ -125,7 +125,7 @@ fn json(value: &Value) -> Json {
     match value {
         Value::Extension(_) => unreachable!("no sample has a type that is built in"),
         Value::String(bytes) => Json::String(text(bytes)),
-        Value::List(list) => list.as_ref().iter().map(item).collect(),
+        Value::List(list) => list.as_ref().iter().map(|element| item(element.item())).collect(),
         Value::Set(set) => sorted(set.as_ref().iter().map(item).collect()),
         Value::SortedSet(set) => {
             let pairs = set.as_ref().iter().map(|(member, score)| (text(&member.to_bytes()), score.into()));

@@ -268,8 +268,8 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
         Request::HtstatsKey(key) => describe(visit, key, gathered, |entry| object::table(entry.value())),
         Request::Listpack(key) => describe(visit, key, gathered, |entry| object::listpack(entry.value())),
         Request::Object(key) => {
-            let listpack_size = visit.limits.list.listpack_size;
-            describe(visit, key, gathered, |entry| Some(object::line(entry, listpack_size, now_ms)));
+            let config = visit.config;
+            describe(visit, key, gathered, |entry| Some(object::line(entry, config, now_ms)));
         }
         Request::Populate(keys) => keys.make(visit),
         Request::QuicklistPackedThreshold(bytes) => visit.limits.list.plain_from = bytes,

@@ -13,6 +13,8 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, slice: Option<u8>, gathered: &mut 
     totals.expired = stats.expired;
     totals.lazily_freed = stats.lazily_freed;
     totals.moves = stats.moves;
+    totals.compressed = visit.keyspace.compressed();
+    totals.dictionaries = if visit.core == 0 { visit.keyspace.dictionaries() as u64 } else { 0 };
     totals.to_be_freed = visit.keyspace.waiting_to_be_freed() as u64;
     totals.defragmenting = visit.keyspace.is_defragmenting().into();
     let memory = visit.keyspace.memory();

@@ -338,6 +338,10 @@ fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("active_defrag_running", totals.defragmenting);
     report.field("lazyfree_pending_objects", totals.to_be_freed);
     report.field("lazyfreed_objects", totals.lazily_freed);
+    report.field("compressed_values", bytes(totals.compressed.values));
+    report.field("compressed_plain_bytes", bytes(totals.compressed.plain));
+    report.field("compressed_stored_bytes", bytes(totals.compressed.stored));
+    report.field("compression_dictionaries", totals.dictionaries);
     report.bytes("process_rss_peak", process.rss_peak);
     report.bytes("mapped_memory", bytes(totals.mapped_memory));
     let ratios = totals.expected_misses.ratios().filter(|_| cx.config.maxmemory() > 0);
@@ -619,6 +623,7 @@ fn cpu(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("used_cpu_user", Value::Micros(cx.facts.process.user_us));
     report.field("used_cpu_sys_children", Value::Micros(0));
     report.field("used_cpu_user_children", Value::Micros(0));
+    report.field("used_cpu_compression", Value::Micros(compression::spent_ns() / 1000));
     // The thread that runs commands in Redis. Here there is one for each core.
     report.field("used_cpu_sys_main_thread", Value::Micros(totals.system_us));
     report.field("used_cpu_user_main_thread", Value::Micros(totals.user_us));

@@ -54,7 +54,7 @@ const fn restoring(name: &'static str) -> Command {
 /// DUMP key
 fn dump(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    let Some(size) = cx.keys.find(&key).map(|entry| entry.memory()) else {
+    let Some(size) = cx.keys.find(&key).map(|entry| entry.plain_memory()) else {
         reply.null();
         return Ok(());
     };

@@ -187,7 +187,7 @@ fn lindex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         return Ok(());
     };
     match list.get(integer(args.get(2))?) {
-        Some(element) => write_element(element, reply),
+        Some(element) => write_element(element.item(), reply),
         None => reply.null(),
     }
     Ok(())
@@ -202,7 +202,7 @@ fn lrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         return Ok(());
     };
     reply.array(list.range_of(start, stop).len());
-    list.range(start, stop).for_each(|element| write_element(element, reply));
+    list.range(start, stop).for_each(|element| write_element(element.item(), reply));
     Ok(())
 }
 

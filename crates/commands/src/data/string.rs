@@ -23,7 +23,7 @@ use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE, VAR
 use crate::state::Session;
 use datatypes::string::LcsError;
 use datatypes::IncrementError;
-use keyspace::{Entry, ExpiryChange, Form, Key, NewValue, StrRef, ValueRef};
+use keyspace::{Entry, ExpiryChange, Form, Key, NewValue, StrRef, ValueRef, ValueType};
 use options::{Expiry, KeyState, Options, Unit};
 use resp::{format_integer, parse_integer, Args, Reply};
 
@@ -160,8 +160,8 @@ fn mget(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 fn strlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
     let len = match cx.keys.find(&key) {
-        Some(entry) => string(entry)?.bytes().len(),
-        None => 0,
+        Some(entry) if entry.value_type() != ValueType::String => return Err(CommandError::WrongType),
+        found => found.and_then(Entry::length).unwrap_or(0),
     };
     reply.integer(len as i64);
     Ok(())

@@ -125,6 +125,10 @@ pub struct Totals {
     pub lazily_freed: u64,
     /// Values that wait to be freed step by step.
     pub to_be_freed: u64,
+    /// The values that are compressed.
+    pub compressed: keyspace::Compressed,
+    /// How many dictionaries they need.
+    pub dictionaries: u64,
     /// What defragmentation has moved.
     pub moves: keyspace::Moves,
     /// For how long the core has moved blocks and given memory back, in nanoseconds.
@@ -247,6 +251,8 @@ impl Totals {
         self.evicted_clients += other.evicted_clients;
         self.lazily_freed += other.lazily_freed;
         self.to_be_freed += other.to_be_freed;
+        self.compressed += other.compressed;
+        self.dictionaries += other.dictionaries;
         self.moves += other.moves;
         self.defragment_ns += other.defragment_ns;
         self.defragmenting += other.defragmenting;

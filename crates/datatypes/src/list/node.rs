@@ -8,14 +8,18 @@
 //! moves when the first one is added or removed. Every other change of a node first removes the room before the
 //! listpack.
 //!
+//! A node may be compressed (`stored.rs`). Then it has no room, and has to be opened before its listpack is used.
+//!
 //! A packed node is never empty. Estimates of sizes ([`Limits`]) decide whether an element may still be added to a
 //! node. They are the same as in Redis, so that nodes are the same. So the payloads of DUMP are the same too, and a
 //! quicklist becomes a listpack at the same moment.
 
-use super::{End, Limits, NodeRef};
+use super::{Contents, End, Limits};
 use crate::footprint::{allocated, of_vector};
 use crate::gather::Gathering;
 use crate::listpack::{self, Encoded, Item, Listpack, Pos};
+use crate::stored::{Recoding, Storage};
+use compression::{Compressor, Savings};
 
 /// The bytes that Redis estimates for the tag, length and backlen of one more element.
 const ELEMENT_ESTIMATE: usize = 8;
@@ -31,7 +35,9 @@ pub(super) struct Node {
     bytes: Vec<u8>,
     count: u32,
     room: u16,
+    /// Whether the node is a single element. Redis calls that plain, too.
     plain: bool,
+    storage: Storage,
 }
 
 impl Node {
@@ -43,7 +49,7 @@ impl Node {
         let mut bytes = Vec::with_capacity(allocated(listpack::EMPTY_BYTES + listpack::entry_size(value)));
         bytes.extend_from_slice(&listpack::create());
         listpack::push_back(&mut bytes, value);
-        Node { bytes, count: 1, room: 0, plain: false }
+        Node { bytes, count: 1, room: 0, plain: false, storage: Storage::Plain }
     }
 
     /// Moves the block if it lies in a sparse page.
@@ -53,7 +59,7 @@ impl Node {
 
     /// Makes a plain node: one that is this element.
     pub fn plain(element: Vec<u8>) -> Node {
-        Node { bytes: element, count: 1, room: 0, plain: true }
+        Node { bytes: element, count: 1, room: 0, plain: true, storage: Storage::Plain }
     }
 
     /// Makes a node of the elements of a listpack, or returns `None` if there are none.
@@ -61,7 +67,7 @@ impl Node {
         bytes.shrink_to_fit();
         let count = Listpack::new(&bytes).len();
         let count = u32::try_from(count).expect("a listpack has fewer bytes than that");
-        (count > 0).then_some(Node { bytes, count, room: 0, plain: false })
+        (count > 0).then_some(Node { bytes, count, room: 0, plain: false, storage: Storage::Plain })
     }
 
     /// Returns the number of elements.
@@ -82,54 +88,50 @@ impl Node {
 
     /// Returns the length of the listpack or of the single element.
     #[inline]
-    fn len(&self) -> usize {
-        self.bytes.len() - usize::from(self.room)
+    pub fn len(&self) -> usize {
+        self.storage.len(&self.bytes) - usize::from(self.room)
+    }
+
+    #[inline]
+    pub fn storage(&self) -> Storage {
+        self.storage
+    }
+
+    pub fn savings(&self) -> Savings {
+        self.storage.savings(&self.bytes)
+    }
+
+    /// Makes the node ready for a change.
+    #[inline]
+    pub fn open(&mut self) {
+        self.storage.open(&mut self.bytes);
+    }
+
+    /// Compresses the node, or makes it plain if it is compressed.
+    pub fn recode(&mut self, recoding: &Recoding, compressor: &mut Compressor) {
+        self.close_room();
+        recoding.apply(&mut self.storage, &mut self.bytes, compressor);
     }
 
     /// Returns the contents of the node.
-    pub fn contents(&self) -> NodeRef<'_> {
-        if self.plain {
-            NodeRef::Plain(&self.bytes)
-        } else {
-            NodeRef::Packed(self.listpack())
-        }
+    #[inline]
+    pub fn contents(&self) -> Contents<'_> {
+        Contents { bytes: self.storage.read(&self.bytes[usize::from(self.room)..]), is_plain: self.plain }
     }
 
     /// Returns the listpack of a node that is not plain.
     #[inline]
     pub fn listpack(&self) -> Listpack<'_> {
-        debug_assert!(!self.plain);
+        debug_assert!(!self.plain && self.storage != Storage::Compressed);
         Listpack::new(&self.bytes[usize::from(self.room)..])
     }
 
     /// Turns a node that is not plain into the bytes of its listpack.
     pub fn into_listpack(mut self) -> Vec<u8> {
         assert!(!self.plain, "no listpack");
+        self.open();
         self.close_room();
         self.bytes
-    }
-
-    /// Returns the place of an element.
-    pub fn place(&self, offset: usize) -> Pos {
-        if self.plain {
-            return Pos::FIRST;
-        }
-        self.listpack().at(offset as isize).expect("an element of this node")
-    }
-
-    /// Returns whether the element at a place is the outermost of the node on one side.
-    pub fn is_at_end(&self, pos: Pos, toward: End) -> bool {
-        match toward {
-            End::Front => pos == Pos::FIRST,
-            End::Back => self.plain || self.listpack().next(pos).is_none(),
-        }
-    }
-
-    pub fn get(&self, offset: usize) -> Item<'_> {
-        if self.plain {
-            return Item::Str(&self.bytes);
-        }
-        self.listpack().get(self.place(offset))
     }
 
     /// Returns the outermost element on one side.
@@ -138,14 +140,6 @@ impl Node {
             return Item::Str(&self.bytes);
         }
         self.listpack().get(self.place_of_end(end))
-    }
-
-    /// Returns the place of the first element that equals `value`.
-    pub fn find(&self, value: &[u8]) -> Option<Pos> {
-        if self.plain {
-            return (self.bytes == value).then_some(Pos::FIRST);
-        }
-        self.listpack().find(value, Pos::FIRST, 1)
     }
 
     /// Returns whether one more element may be added.
@@ -252,11 +246,12 @@ impl Node {
         let bytes = listpack::split_off(&mut self.bytes, pos, leaving);
         self.count = (staying - leaving) as u32;
         self.seal();
-        Node { bytes, count: leaving as u32, room: 0, plain: false }
+        Node { bytes, count: leaving as u32, room: 0, plain: false, storage: Storage::Plain }
     }
 
     /// Adds the elements of the next node.
-    pub fn append(&mut self, next: Node) {
+    pub fn append(&mut self, mut next: Node) {
+        next.open();
         self.close_room();
         listpack::append(&mut self.bytes, next.listpack());
         self.count += next.count;

@@ -19,7 +19,9 @@ use super::tree::Tree;
 use super::{equal_places, End, Limits};
 use crate::footprint::allocated;
 use crate::gather::Gathering;
-use crate::listpack::{Item, Iter, Listpack, Pos};
+use crate::listpack::{Item, Listpack, Pos};
+use crate::stored::{NodeBytes, Nodes, Recoding, Storage};
+use compression::{Compressor, Savings};
 
 /// Each end of a list may have this part of the list's memory unused, which saves reallocations.
 const SPARE: usize = 32;
@@ -31,6 +33,49 @@ pub enum NodeRef<'a> {
     Packed(Listpack<'a>),
     /// The node is one element.
     Plain(&'a [u8]),
+}
+
+/// A node to be read.
+#[derive(Clone, Debug)]
+pub struct Contents<'a> {
+    pub(super) bytes: NodeBytes<'a>,
+    pub(super) is_plain: bool,
+}
+
+impl Contents<'_> {
+    /// Returns the listpack, or the single element.
+    #[inline]
+    pub fn get(&self) -> NodeRef<'_> {
+        match self.is_plain {
+            true => NodeRef::Plain(&self.bytes),
+            false => NodeRef::Packed(Listpack::new(&self.bytes)),
+        }
+    }
+
+    /// Returns the place of an element.
+    pub(super) fn place(&self, offset: usize) -> Pos {
+        match self.get() {
+            NodeRef::Plain(_) => Pos::FIRST,
+            NodeRef::Packed(listpack) => listpack.at(offset as isize).expect("an element of this node"),
+        }
+    }
+
+    /// Returns the place next to one, unless that is the outermost of the node on this side.
+    pub(super) fn next(&self, pos: Pos, toward: End) -> Option<Pos> {
+        match (self.get(), toward) {
+            (NodeRef::Plain(_), _) => None,
+            (NodeRef::Packed(listpack), End::Back) => listpack.next(pos),
+            (NodeRef::Packed(listpack), End::Front) => listpack.prev(pos),
+        }
+    }
+
+    /// Returns the place of the first element that equals `value`.
+    fn find(&self, value: &[u8]) -> Option<Pos> {
+        match self.get() {
+            NodeRef::Plain(element) => (element == value).then_some(Pos::FIRST),
+            NodeRef::Packed(listpack) => listpack.find(value, Pos::FIRST, 1),
+        }
+    }
 }
 
 /// A list of many elements.
@@ -72,42 +117,20 @@ impl Quicklist {
         self.tree.nodes()
     }
 
-    /// Returns the nodes from the first to the last.
-    pub fn nodes(&self) -> impl Iterator<Item = NodeRef<'_>> {
-        self.tree.iter().map(Node::contents)
+    /// Returns the nodes from the one with this number to the last.
+    pub fn nodes_from(&self, first: usize) -> impl Iterator<Item = Contents<'_>> {
+        (first..self.node_count()).map(|ordinal| self.node(ordinal).contents())
     }
 
-    /// Returns the element at an index, counted from the first.
-    pub fn get(&self, index: usize) -> Option<Item<'_>> {
-        if index >= self.len() {
-            return None;
-        }
-        let (ordinal, offset) = self.tree.locate(index);
-        Some(self.node(ordinal).get(offset))
+    /// Returns the bytes of all nodes, without compression.
+    pub fn node_bytes(&self) -> usize {
+        self.tree.iter().map(Node::len).sum()
     }
 
-    /// Returns the elements from an index to the end of its node, and the number of the next node. There must be such
-    /// an element.
-    pub(super) fn start(&self, index: usize, toward: End) -> (Elements<'_>, Option<usize>) {
-        let (ordinal, offset) = self.tree.locate(index);
-        let node = self.node(ordinal);
-        let elements = match node.contents() {
-            NodeRef::Plain(element) => Elements::Plain(element),
-            NodeRef::Packed(listpack) => Elements::Packed(match toward {
-                End::Back => listpack.iter_from(node.place(offset)),
-                End::Front => listpack.iter_to(node.place(offset)),
-            }),
-        };
-        (elements, next_ordinal(ordinal, toward))
-    }
-
-    /// Returns the elements of the node with this number, if there is one, and the number of the next node.
-    pub(super) fn go_on(&self, ordinal: usize, toward: End) -> Option<(Elements<'_>, Option<usize>)> {
-        let elements = match self.tree.get(ordinal)?.contents() {
-            NodeRef::Plain(element) => Elements::Plain(element),
-            NodeRef::Packed(listpack) => Elements::Packed(listpack.iter()),
-        };
-        Some((elements, next_ordinal(ordinal, toward)))
+    /// Returns the number of the node that has the element at an index, and the element's offset in it. There must be such an
+    /// element.
+    pub(super) fn locate(&self, index: usize) -> (usize, usize) {
+        self.tree.locate(index)
     }
 
     /// Adds a node of these elements at the end, unless the listpack is empty.
@@ -168,7 +191,7 @@ impl Quicklist {
             return false;
         }
         let (ordinal, offset) = self.tree.locate(index);
-        let (is_plain, pos) = (self.node(ordinal).is_plain(), self.node(ordinal).place(offset));
+        let (is_plain, pos) = (self.node(ordinal).is_plain(), self.node(ordinal).contents().place(offset));
         if is_plain {
             self.insert(ordinal, pos, value, End::Back, limits);
             self.tree.remove(ordinal);
@@ -184,8 +207,11 @@ impl Quicklist {
     /// Inserts an element next to the first one that equals `pivot`: behind it if `toward` is the back, else before
     /// it. Returns false if there is no such element.
     pub fn insert_at(&mut self, pivot: &[u8], value: &[u8], toward: End, limits: &Limits) -> bool {
-        let found =
-            self.tree.iter().enumerate().find_map(|(ordinal, node)| Some((ordinal, node.find(pivot)?)));
+        let found = self
+            .tree
+            .iter()
+            .enumerate()
+            .find_map(|(ordinal, node)| Some((ordinal, node.contents().find(pivot)?)));
         let Some((ordinal, pos)) = found else { return false };
         self.insert(ordinal, pos, value, toward, limits);
         true
@@ -219,8 +245,7 @@ impl Quicklist {
             return Quicklist { tree: self.tree.split_off(ordinal) };
         }
         // The index lies within a node, so the node is not a plain one.
-        let pos = self.node(ordinal).place(offset);
-        let part = self.tree.update(ordinal, |node| node.split_off(pos));
+        let part = self.tree.update(ordinal, |node| node.split_off(node.contents().place(offset)));
         let mut tree = self.tree.split_off(ordinal + 1);
         tree.insert(0, part);
         Quicklist { tree }
@@ -233,7 +258,7 @@ impl Quicklist {
         while let Some(ordinal) = next.filter(|_| removed < most) {
             let Some(node) = self.tree.get(ordinal) else { break };
             places.clear();
-            match node.contents() {
+            match node.contents().get() {
                 NodeRef::Plain(element) if element == value => places.push(Pos::FIRST),
                 NodeRef::Plain(_) => (),
                 NodeRef::Packed(listpack) => {
@@ -262,10 +287,10 @@ impl Quicklist {
         is_listpack.then(|| self.tree.remove(0).into_listpack())
     }
 
-    /// Returns the listpack of the only node, if there is exactly one node and it is packed.
-    pub(super) fn only_listpack(&self) -> Option<Listpack<'_>> {
+    /// Returns the bytes of the only node, if there is exactly one node and it is packed.
+    pub(super) fn only_listpack(&self) -> Option<usize> {
         let is_listpack = self.tree.nodes() == 1 && !self.node(0).is_plain();
-        is_listpack.then(|| self.node(0).listpack())
+        is_listpack.then(|| self.node(0).len())
     }
 
     /// Moves the blocks that lie in sparse pages.
@@ -301,7 +326,7 @@ impl Quicklist {
         };
         if node.allows(value, limits) {
             self.tree.update(ordinal, |node| node.insert(pos, value, toward));
-        } else if node.is_plain() || node.is_at_end(pos, toward) {
+        } else if node.contents().next(pos, toward).is_none() {
             match neighbour {
                 Some(neighbour) if self.allows(neighbour, value, limits) => {
                     self.tree.update(neighbour, |node| node.push(value, toward.opposite(), 0));
@@ -317,7 +342,7 @@ impl Quicklist {
     fn split_around(&mut self, ordinal: usize, pos: Pos, value: &[u8], toward: End, limits: &Limits) {
         let from = match toward {
             End::Front => pos,
-            End::Back => self.node(ordinal).listpack().next(pos).expect("it is not the last"),
+            End::Back => self.node(ordinal).contents().next(pos, toward).expect("it is not the last"),
         };
         let tail = self.tree.update(ordinal, |node| node.split_off(from));
         self.tree.insert(ordinal + 1, tail);
@@ -373,21 +398,54 @@ impl Quicklist {
     #[cfg(test)]
     pub(super) fn check(&self) {
         self.tree.check();
-        for node in self.nodes() {
-            if let NodeRef::Packed(listpack) = node {
+        let savings = self.tree.iter().fold(Savings::default(), |sum, node| sum + node.savings());
+        assert_eq!(self.savings(), savings);
+        for node in self.nodes_from(0) {
+            if let NodeRef::Packed(listpack) = node.get() {
                 assert!(Listpack::validate(listpack.bytes()).is_some());
             }
         }
     }
 }
 
-/// The elements of a node that are still to come.
-pub(super) enum Elements<'a> {
-    Packed(Iter<'a>),
-    Plain(&'a [u8]),
+impl Nodes for Quicklist {
+    fn savings(&self) -> Savings {
+        self.tree.savings()
+    }
+
+    fn recode(&mut self, recoding: &mut Recoding, compressor: &mut Compressor, until_ns: u64) -> bool {
+        let nodes = self.tree.nodes();
+        for ordinal in recoding.next.1..nodes {
+            if recoding.concerns(self.node(ordinal).storage(), ordinal, nodes, compressor) {
+                self.tree.alter(ordinal, |node| node.recode(recoding, compressor));
+            }
+            if compressor.cost_ns >= until_ns {
+                recoding.next.1 = ordinal + 1;
+                return ordinal + 1 == nodes;
+            }
+        }
+        true
+    }
+
+    fn compress_ends(&mut self, recoding: &Recoding, compressor: &mut Compressor, until_ns: u64) -> bool {
+        let inner = recoding.kept..self.tree.nodes().saturating_sub(recoding.kept);
+        for is_back in [true, false] {
+            for step in 0..inner.len() {
+                let ordinal = if is_back { inner.end - 1 - step } else { inner.start + step };
+                if self.node(ordinal).storage() != Storage::Plain {
+                    break;
+                }
+                if compressor.cost_ns >= until_ns {
+                    return false;
+                }
+                self.tree.alter(ordinal, |node| node.recode(recoding, compressor));
+            }
+        }
+        true
+    }
 }
 
-fn next_ordinal(ordinal: usize, toward: End) -> Option<usize> {
+pub(super) fn next_ordinal(ordinal: usize, toward: End) -> Option<usize> {
     match toward {
         End::Back => Some(ordinal + 1),
         End::Front => ordinal.checked_sub(1),

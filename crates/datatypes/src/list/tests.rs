@@ -1,4 +1,6 @@
 use super::*;
+use crate::stored::{forced, Nodes, Recoding};
+use compression::Effort;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::VecDeque;
@@ -20,8 +22,8 @@ fn push(list: &mut List, value: impl AsRef<[u8]>, at: End, limits: &Limits) {
 /// Returns how many elements each node of a large list has.
 fn nodes_of(list: &List) -> Vec<usize> {
     let List::Large(list) = list else { panic!("not large") };
-    list.nodes()
-        .map(|node| match node {
+    list.nodes_from(0)
+        .map(|node| match node.get() {
             NodeRef::Packed(listpack) => listpack.len(),
             NodeRef::Plain(_) => 1,
         })
@@ -151,11 +153,13 @@ fn huge_elements_are_nodes_of_their_own() {
     assert!(list.insert(b"1", &huge, End::Back, &limits));
     let kinds = |list: &List| -> Vec<usize> {
         let List::Large(list) = list else { panic!("not large") };
-        list.nodes().map(|node| if let NodeRef::Packed(part) = node { part.len() } else { 0 }).collect()
+        list.nodes_from(0)
+            .map(|node| if let NodeRef::Packed(part) = node.get() { part.len() } else { 0 })
+            .collect()
     };
     assert_eq!(kinds(&list), [2, 0, 2, 2]);
     // The element that replaces it is added to the next node.
-    assert!(list.as_ref().get(2).unwrap().is(&huge));
+    assert!(list.as_ref().get(2).unwrap().item().is(&huge));
     assert!(list.set(2, b"x", &limits));
     assert_eq!(kinds(&list), [2, 3, 2]);
     assert!(list.set(3, &huge, &limits));
@@ -180,7 +184,7 @@ fn a_list_of_many_nodes_is_sought_and_freed_in_steps() {
     }
     assert_eq!(list.node_count(), 200_000);
     for index in (0..200_000).step_by(997) {
-        assert!(list.get(index).unwrap().is(index.to_string().as_bytes()));
+        assert!(ListRef::Large(&list).get(index).unwrap().item().is(index.to_string().as_bytes()));
     }
     for _ in 0..1000 {
         list.insert_at(b"100", b"x", End::Front, &limits);
@@ -205,11 +209,13 @@ fn what_is_trimmed_off_a_large_list_is_left_to_be_dismantled() {
         let before = memory_of(&list);
         let trimmed = list.trim(10_003, elements - 10_011, &limits);
         assert_eq!((trimmed.count, trimmed.parts.len()), (20_013, 2));
-        let mut numbers: Vec<_> = list.as_ref().iter().map(|item| item.as_i64().unwrap()).collect();
+        let mut numbers: Vec<_> = list.as_ref().iter().map(|item| item.item().as_i64().unwrap()).collect();
         assert!(numbers.iter().copied().eq(10_003..elements - 10_010));
         let mut parts = trimmed.parts;
         numbers.extend(
-            parts.iter().flat_map(|part| ListRef::Large(part).iter().map(|item| item.as_i64().unwrap())),
+            parts
+                .iter()
+                .flat_map(|part| ListRef::Large(part).iter().map(|item| item.item().as_i64().unwrap())),
         );
         numbers.sort_unstable();
         assert!(numbers.iter().copied().eq(0..elements));
@@ -251,6 +257,9 @@ enum Step {
     Trim(i64, i64),
     RemoveRange(usize, usize),
     ChooseEncoding,
+    /// Compresses all nodes but so many at each end, in steps of so many nanoseconds.
+    Compress(usize, u64),
+    CompressEnds(usize),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -267,6 +276,8 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (index(), index()).prop_map(|(first, last)| Step::Trim(first, last)),
         1 => (0usize..60, 0usize..30).prop_map(|(from, count)| Step::RemoveRange(from, count)),
         1 => Just(Step::ChooseEncoding),
+        3 => (0usize..3, 1u64..50_000).prop_map(|(kept, ns)| Step::Compress(kept, ns)),
+        2 => (0usize..3).prop_map(Step::CompressEnds),
     ]
 }
 
@@ -340,6 +351,19 @@ fn take(step: &Step, list: &mut List, model: &mut Model, limits: &Limits) {
             model.drain((*from).min(model.len())..(from + count).min(model.len()));
         }
         Step::ChooseEncoding => list.choose_encoding(limits),
+        Step::Compress(kept, ns) => {
+            let (List::Large(list), mut compressor) = (list, forced()) else { return };
+            let mut recoding = Recoding::new(*kept, true, Effort::Quick);
+            while !{
+                compressor.cost_ns = 0;
+                list.recode(&mut recoding, &mut compressor, *ns)
+            } {}
+            assert_eq!(list.savings().stored > 0, list.node_count() > 2 * kept);
+        }
+        Step::CompressEnds(kept) => {
+            let List::Large(list) = list else { return };
+            assert!(list.compress_ends(&Recoding::new(*kept, false, Effort::Quick), &mut forced(), u64::MAX));
+        }
     }
 }
 
@@ -371,8 +395,8 @@ proptest! {
         prop_assert_eq!(&elements_of(&copy), &model);
         let whole = copy.as_ref();
         for index in 0..model.len() {
-            prop_assert!(whole.get(index as i64).unwrap().is(&model[index]));
-            prop_assert!(whole.get(index as i64 - model.len() as i64).unwrap().is(&model[index]));
+            prop_assert!(whole.get(index as i64).unwrap().item().is(&model[index]));
+            prop_assert!(whole.get(index as i64 - model.len() as i64).unwrap().item().is(&model[index]));
             let behind = whole.iter_from(index, End::Back).map(|item| item.to_bytes().into_owned());
             prop_assert!(behind.eq(model.iter().skip(index).cloned()));
             let before = whole.iter_from(index, End::Front).map(|item| item.to_bytes().into_owned());
@@ -457,9 +481,9 @@ proptest! {
         if !model.is_empty() {
             let list = ListRef::Large(&list);
             prop_assert_eq!(list.iter().count(), model.len());
-            prop_assert!(list.iter().zip(&model).all(|(item, expected)| item.is(expected)));
+            prop_assert!(list.iter().zip(&model).all(|(item, expected)| item.item().is(expected)));
             let backwards = list.iter_from(model.len() - 1, End::Front);
-            prop_assert!(backwards.zip(model.iter().rev()).all(|(item, expected)| item.is(expected)));
+            prop_assert!(backwards.zip(model.iter().rev()).all(|(item, expected)| item.item().is(expected)));
         }
     }
 }

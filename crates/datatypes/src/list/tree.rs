@@ -11,7 +11,8 @@
 //! of ten million small elements has 22,000 nodes and three levels.
 //!
 //! 1. Every branch has the number of nodes and elements below it, and the bytes that these and the blocks have
-//!    allocated. A node changes only within [`Tree::update`]. No block is empty, except that of an empty tree's root.
+//!    allocated, and the savings of compressed nodes. A node changes only within [`Tree::alter`] or [`Tree::update_end`].
+//!    No block is empty, except that of an empty tree's root.
 //! 2. A block that has grown beyond [`FANOUT`] is split: in the middle, but at the ends of the list unevenly, so that
 //!    blocks that are only pushed to are full. A block that shrinks to a quarter is joined to its neighbour if both fit
 //!    into one.
@@ -20,6 +21,9 @@
 use super::node::Node;
 use super::End;
 use crate::gather::Gathering;
+use crate::stored::{Recoding, Storage};
+use compression::{Compressor, Effort, Savings};
+use std::ops::Add;
 
 /// The greatest number of entries in a block: 1.3 KB, within which an insertion moves entries. A block has one entry
 /// more until it is split, and with that one the allocation has an even size.
@@ -42,6 +46,7 @@ struct Branch {
     nodes: usize,
     elements: usize,
     heap: usize,
+    savings: Savings,
     block: Block,
 }
 
@@ -130,28 +135,55 @@ impl Tree {
         }
     }
 
-    /// Changes a node, which must exist.
-    pub fn update<R>(&mut self, ordinal: usize, change: impl FnOnce(&mut Node) -> R) -> R {
-        self.update_at(At::Ordinal(ordinal), change)
+    pub fn savings(&self) -> Savings {
+        self.root.savings
     }
 
-    /// Changes the outermost node on one side, which must exist.
+    /// Changes a node, which must exist, as it is stored.
+    pub fn alter<R>(&mut self, ordinal: usize, change: impl FnOnce(&mut Node) -> R) -> R {
+        let node = self.root.node(At::Ordinal(ordinal));
+        let (count, heap, savings) = (node.count(), node.heap(), node.savings());
+        let result = change(node);
+        let (more, saved) =
+            ((node.count().wrapping_sub(count), node.heap().wrapping_sub(heap)), node.savings() - savings);
+        self.root.add_down_to(At::Ordinal(ordinal), more, |branch| branch.savings = branch.savings + saved);
+        result
+    }
+
+    /// Changes the elements of a node, which must exist. An inner node that was compressed is compressed again.
+    pub fn update<R>(&mut self, ordinal: usize, change: impl FnOnce(&mut Node) -> R) -> R {
+        let is_inner = ordinal > 0 && ordinal + 1 < self.nodes();
+        self.alter(ordinal, |node| {
+            let is_compressed = node.storage() == Storage::Compressed;
+            node.open();
+            let result = change(node);
+            if is_compressed && is_inner {
+                node.recode(&Recoding::new(0, false, Effort::Thorough), &mut Compressor::default());
+            }
+            result
+        })
+    }
+
+    /// Changes the elements of the outermost node on one side, which must exist. It goes down to the node and changes it, then goes
+    /// the same way again to update the sums. In this way the differences stay in registers.
     #[inline(always)]
     pub fn update_end<R>(&mut self, end: End, change: impl FnOnce(&mut Node) -> R) -> R {
         let at = if end == End::Front { At::First } else { At::Last };
-        self.update_at(at, change)
-    }
-
-    /// Goes down to the node and changes it, then goes the same way again to update the sums. In this way the
-    /// differences stay in registers.
-    #[inline(always)]
-    fn update_at<R>(&mut self, at: At, change: impl FnOnce(&mut Node) -> R) -> R {
-        let node = self.root.node(at);
+        let mut node = self.root.node(at);
+        if node.storage() != Storage::Plain {
+            self.open_end(end);
+            node = self.root.node(at);
+        }
         let (count, heap) = (node.count(), node.heap());
         let result = change(node);
         let more = (node.count().wrapping_sub(count), node.heap().wrapping_sub(heap));
-        self.root.add_down_to(at, more);
+        self.root.add_down_to(at, more, |_| ());
         result
+    }
+
+    #[cold]
+    fn open_end(&mut self, end: End) {
+        self.alter(if end == End::Front { 0 } else { self.nodes() - 1 }, Node::open);
     }
 
     /// Inserts a node so that it has this ordinal.
@@ -222,13 +254,19 @@ enum At {
 
 impl Branch {
     fn of(block: Block) -> Branch {
-        let mut branch = Branch { nodes: 0, elements: 0, heap: 0, block };
+        let mut branch = Branch { nodes: 0, elements: 0, heap: 0, savings: Savings::default(), block };
         branch.recount();
         branch
     }
 
     /// Sums up the entries of the branch, which have their own sums.
     fn recount(&mut self) {
+        self.savings = match &self.block {
+            Block::Nodes(nodes) => nodes.iter().map(Node::savings).fold(Savings::default(), Add::add),
+            Block::Branches(branches) => {
+                branches.iter().map(|branch| branch.savings).fold(Savings::default(), Add::add)
+            }
+        };
         (self.nodes, self.elements, self.heap) = match &self.block {
             Block::Nodes(nodes) => nodes.iter().fold(
                 (nodes.len(), 0, nodes.capacity() * size_of::<Node>()),
@@ -266,13 +304,14 @@ impl Branch {
     }
 
     /// Adds these elements and bytes of heap to the sums of all branches on the way to a node. The numbers wrap if
-    /// there are fewer than before.
+    /// there are fewer than before. `also` sees each of these branches.
     #[inline(always)]
-    fn add_down_to(&mut self, mut at: At, (elements, heap): (usize, usize)) {
+    fn add_down_to(&mut self, mut at: At, (elements, heap): (usize, usize), also: impl Fn(&mut Branch)) {
         let mut branch = self;
         loop {
             branch.elements = branch.elements.wrapping_add(elements);
             branch.heap = branch.heap.wrapping_add(heap);
+            also(branch);
             let Block::Branches(branches) = &mut branch.block else { return };
             (branch, at) = next_down(branches, at);
         }

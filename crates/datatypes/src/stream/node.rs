@@ -17,6 +17,7 @@
 //! 2. A deleted entry keeps its place. A node may have no live entry left: after trimming by id, if its last
 //!    entry is a deleted one that is not below the given id.
 //! 3. Live entries stand in the order of their ids.
+//! 4. A node may be compressed (`stored.rs`). It has to be opened before it is changed.
 //!
 //! Not here: which node an entry is added to, and when a node is removed as a whole (`stream.rs`, `trim.rs`).
 
@@ -24,6 +25,8 @@ use super::id::StreamId;
 use crate::footprint::of_vector;
 use crate::gather::Gathering;
 use crate::listpack::{self, Item, Iter, Listpack, Pos};
+use crate::stored::{NodeBytes, Recoding, Storage};
+use compression::{Compressor, Savings};
 
 const DELETED: i64 = 1;
 const SAME_FIELDS: i64 = 2;
@@ -36,6 +39,7 @@ pub(super) struct Node {
     bytes: Vec<u8>,
     live: u32,
     deleted: u32,
+    storage: Storage,
 }
 
 impl Node {
@@ -50,7 +54,7 @@ impl Node {
             listpack::push_back(&mut bytes, field);
         }
         listpack::push_back_int(&mut bytes, 0);
-        let mut node = Node { bytes, live: 1, deleted: 0 };
+        let mut node = Node { bytes, live: 1, deleted: 0, storage: Storage::Plain };
         node.write_entry((0, 0), pairs, count, true);
         node
     }
@@ -71,7 +75,7 @@ impl Node {
         let first = Listpack::new(&self.bytes).first().expect("a node has a master entry");
         listpack::replace_int(&mut self.bytes, first, i64::from(self.live));
         let count = pairs.clone().count();
-        let view = NodeView::new(master, self);
+        let view = NodeView::new(master, &self.bytes);
         let same = view.master_pairs == count
             && view
                 .pack
@@ -141,7 +145,7 @@ impl Node {
             }
         }
         let right = (seen_live, seen_deleted) == (count, deleted) && count.checked_add(deleted)? > 0;
-        right.then_some(Node { bytes, live: count, deleted })
+        right.then_some(Node { bytes, live: count, deleted, storage: Storage::Plain })
     }
 
     /// Marks the entry whose flags are at this place as deleted.
@@ -158,12 +162,12 @@ impl Node {
         mut wanted: impl FnMut(StreamId, bool) -> bool,
     ) -> u64 {
         let before = self.live;
-        let mut next = NodeView::new(master, self).first();
+        let mut next = NodeView::new(master, &self.bytes).first();
         while let Some(entry) = next {
             if !wanted(entry.id, entry.deleted) {
                 break;
             }
-            next = NodeView::new(master, self).after(&entry);
+            next = NodeView::new(master, &self.bytes).after(&entry);
             if !entry.deleted {
                 self.mark(entry.flags_at);
             }
@@ -199,8 +203,33 @@ impl Node {
     }
 
     /// Returns the listpack.
-    pub(super) fn bytes(&self) -> &[u8] {
-        &self.bytes
+    #[inline]
+    pub(super) fn bytes(&self) -> NodeBytes<'_> {
+        self.storage.read(&self.bytes)
+    }
+
+    /// Returns the length of the listpack.
+    pub(super) fn len(&self) -> usize {
+        self.storage.len(&self.bytes)
+    }
+
+    pub(super) fn storage(&self) -> Storage {
+        self.storage
+    }
+
+    pub(super) fn savings(&self) -> Savings {
+        self.storage.savings(&self.bytes)
+    }
+
+    /// Makes the node ready for a change.
+    #[inline]
+    pub(super) fn open(&mut self) {
+        self.storage.open(&mut self.bytes);
+    }
+
+    /// Compresses the node, or makes it plain if it is compressed.
+    pub(super) fn recode(&mut self, recoding: &Recoding, compressor: &mut Compressor) {
+        recoding.apply(&mut self.storage, &mut self.bytes, compressor);
     }
 
     /// Returns the bytes of heap that the node takes.
@@ -248,6 +277,36 @@ pub(super) struct NodeView<'a> {
     master_fields: Pos,
 }
 
+/// The bytes of a node that is being read, and what its master entry says.
+#[derive(Clone, Debug)]
+pub(super) struct OpenNode<'a> {
+    bytes: NodeBytes<'a>,
+    master: StreamId,
+    master_pairs: usize,
+    master_fields: Pos,
+}
+
+impl<'a> OpenNode<'a> {
+    pub(super) fn new(master: StreamId, node: &'a Node) -> OpenNode<'a> {
+        let bytes = node.bytes();
+        let NodeView { master_pairs, master_fields, .. } = NodeView::new(master, &bytes);
+        OpenNode { bytes, master, master_pairs, master_fields }
+    }
+
+    #[inline]
+    pub(super) fn view(&self) -> NodeView<'_> {
+        let OpenNode { master, master_pairs, master_fields, .. } = *self;
+        NodeView { pack: Listpack::new(&self.bytes), master, master_pairs, master_fields }
+    }
+
+    /// Returns an entry with its fields.
+    #[inline]
+    pub(super) fn entry(&self, raw: &RawEntry) -> Entry<'a> {
+        let names = raw.same.then_some(self.master_fields);
+        Entry { bytes: self.bytes.clone(), id: raw.id, pairs: raw.pairs, names, data: raw.data }
+    }
+}
+
 /// The place of an entry, and what is needed to read it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RawEntry {
@@ -261,8 +320,8 @@ pub(super) struct RawEntry {
 }
 
 impl<'a> NodeView<'a> {
-    pub(super) fn new(master: StreamId, node: &'a Node) -> NodeView<'a> {
-        let pack = Listpack::new(&node.bytes);
+    pub(super) fn new(master: StreamId, bytes: &'a [u8]) -> NodeView<'a> {
+        let pack = Listpack::new(bytes);
         let fields_count = pack.at(2).expect("a master entry has three counts");
         let master_pairs = number_at(pack, fields_count) as usize;
         let master_fields = pack.next(fields_count).expect("a master entry ends with 0");
@@ -399,29 +458,21 @@ impl<'a> NodeView<'a> {
         }
         pos
     }
-
-    /// Returns an entry with its fields.
-    pub(super) fn open(&self, raw: &RawEntry) -> Entry<'a> {
-        Entry {
-            id: raw.id,
-            pairs: raw.pairs,
-            names: raw.same.then(|| self.pack.iter_from(self.master_fields)),
-            data: self.pack.iter_from(raw.data),
-        }
-    }
 }
 
 /// An entry of a stream.
 #[derive(Clone, Debug)]
 pub struct Entry<'a> {
+    /// The bytes of its node.
+    bytes: NodeBytes<'a>,
     id: StreamId,
     pairs: usize,
-    /// The fields of the master entry, if the entry has the same.
-    names: Option<Iter<'a>>,
-    data: Iter<'a>,
+    /// The place of the master entry's fields, if the entry has the same.
+    names: Option<Pos>,
+    data: Pos,
 }
 
-impl<'a> Entry<'a> {
+impl Entry<'_> {
     /// Returns the id.
     pub fn id(&self) -> StreamId {
         self.id
@@ -433,8 +484,13 @@ impl<'a> Entry<'a> {
     }
 
     /// Returns the fields and values.
-    pub fn fields(&self) -> Fields<'a> {
-        Fields { left: self.pairs, names: self.names.clone(), data: self.data.clone() }
+    pub fn fields(&self) -> Fields<'_> {
+        let pack = Listpack::new(&self.bytes);
+        Fields {
+            left: self.pairs,
+            names: self.names.map(|names| pack.iter_from(names)),
+            data: pack.iter_from(self.data),
+        }
     }
 }
 

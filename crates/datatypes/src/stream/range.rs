@@ -7,7 +7,7 @@
 //! Not here: COUNT, which is `take` of the iterator.
 
 use super::id::StreamId;
-use super::node::{Entry, Node, NodeView, RawEntry};
+use super::node::{Entry, Node, OpenNode, RawEntry};
 use std::collections::btree_map::{self, BTreeMap};
 
 /// The entries of a range, in the order of their ids or in reverse.
@@ -15,7 +15,7 @@ use std::collections::btree_map::{self, BTreeMap};
 pub struct Entries<'a> {
     nodes: btree_map::Range<'a, StreamId, Node>,
     /// The current node, and the entry that was returned last.
-    current: Option<(NodeView<'a>, Option<RawEntry>)>,
+    current: Option<(OpenNode<'a>, Option<RawEntry>)>,
     start: StreamId,
     end: StreamId,
     reversed: bool,
@@ -43,9 +43,10 @@ impl<'a> Entries<'a> {
     }
 
     /// Returns the next entry, whatever its id is.
-    fn step(&mut self) -> Option<(NodeView<'a>, RawEntry)> {
+    fn step(&mut self) -> Option<RawEntry> {
         loop {
-            if let Some((view, last)) = &mut self.current {
+            if let Some((node, last)) = &mut self.current {
+                let view = node.view();
                 let next = match (last.as_ref(), self.reversed) {
                     (None, false) if view.key() < self.start => view.seek(self.start),
                     (None, false) => view.first(),
@@ -53,13 +54,13 @@ impl<'a> Entries<'a> {
                     (Some(last), false) => view.after(last),
                     (Some(last), true) => view.before(last),
                 };
-                if let Some(entry) = next {
+                if next.is_some() {
                     *last = next;
-                    return Some((*view, entry));
+                    return next;
                 }
             }
             let (&master, node) = if self.reversed { self.nodes.next_back() } else { self.nodes.next() }?;
-            self.current = Some((NodeView::new(master, node), None));
+            self.current = Some((OpenNode::new(master, node), None));
         }
     }
 }
@@ -69,7 +70,7 @@ impl<'a> Iterator for Entries<'a> {
 
     fn next(&mut self) -> Option<Entry<'a>> {
         loop {
-            let (view, entry) = self.step()?;
+            let entry = self.step()?;
             if entry.deleted && !self.with_deleted {
                 continue;
             }
@@ -81,7 +82,7 @@ impl<'a> Iterator for Entries<'a> {
                 return None;
             }
             if !early && !late {
-                return Some(view.open(&entry));
+                return self.current.as_ref().map(|(node, _)| node.entry(&entry));
             }
         }
     }

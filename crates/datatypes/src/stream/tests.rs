@@ -2,6 +2,7 @@
 //! step.
 
 use super::*;
+use crate::stored::{forced, Nodes, Recoding};
 use proptest::prelude::*;
 
 mod cases;
@@ -157,7 +158,11 @@ fn check(stream: &Stream, model: &Model) {
     let keys: Vec<_> = model.nodes.iter().map(|node| node[0].id).collect();
     assert_eq!(stream.nodes().map(|node| node.0).collect::<Vec<_>>(), keys);
     let heap: usize = stream.nodes.values().map(|node| node.heap()).sum();
-    assert_eq!(stream.nodes_heap, heap);
+    let savings = stream
+        .nodes
+        .values()
+        .fold(Default::default(), |sum: compression::Savings, node| sum + node.savings());
+    assert_eq!((stream.node_sizes.heap, stream.savings()), (heap, savings));
     let heap: usize = stream.groups.iter().map(|(name, group)| allocated(name.len()) + group.memory()).sum();
     assert_eq!(stream.groups_heap, heap);
     assert_eq!(stream.groups().len(), model.groups.len());
@@ -441,6 +446,12 @@ proptest! {
         let (mut stream, mut model) = (Stream::new(), Model::default());
         for (now, what) in steps.into_iter().enumerate() {
             step(&mut stream, &mut model, what, now as i64 * 4);
+            let mut recoding = Recoding::new(what.2 as usize % 3, true, compression::Effort::Quick);
+            match what.1 % 8 {
+                0 => while !stream.recode(&mut recoding, &mut forced(), 1) {},
+                1 => assert!(stream.compress_ends(&recoding, &mut forced(), u64::MAX)),
+                _ => {}
+            }
             check(&stream, &model);
         }
         // The parts of a payload make the same stream.

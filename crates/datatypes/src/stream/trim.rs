@@ -11,6 +11,7 @@
 use super::counters::Counters;
 use super::id::StreamId;
 use super::node::NodeView;
+use super::sizes::NodeSizes;
 use super::{Stream, StreamLarge};
 
 /// Up to this many nodes are freed at once.
@@ -65,7 +66,7 @@ pub struct Trimmed {
 struct Front {
     nodes: usize,
     entries: u64,
-    heap: usize,
+    sizes: NodeSizes,
     /// Whether some entries of the node behind them are to be removed.
     partly: bool,
     /// The key of the node behind them.
@@ -112,7 +113,7 @@ impl StreamLarge {
                 // If the next node begins at or below the bound, all entries of this one are below it.
                 Trim::MinId(least) => {
                     nodes.peek().is_some_and(|(&next, _)| next <= least)
-                        || NodeView::new(master, node).last().is_none_or(|last| last.id < least)
+                        || NodeView::new(master, &node.bytes()).last().is_none_or(|last| last.id < least)
                 }
             };
             if !whole {
@@ -121,14 +122,14 @@ impl StreamLarge {
             }
             front.nodes += 1;
             front.entries += node.live();
-            front.heap += node.heap();
+            front.sizes.add(node);
         }
         front.kept = None;
         front
     }
 
     fn remove_front(&mut self, front: &Front) -> Option<Stream> {
-        self.nodes_heap -= front.heap;
+        self.node_sizes.remove_all(front.sizes);
         if front.nodes <= FEW_NODES {
             for _ in 0..front.nodes {
                 self.nodes.pop_first();
@@ -137,15 +138,17 @@ impl StreamLarge {
         }
         let kept = front.kept.map(|kept| self.nodes.split_off(&kept)).unwrap_or_default();
         let nodes = std::mem::replace(&mut self.nodes, kept);
-        Some(Stream::Large(Box::new(StreamLarge { nodes, nodes_heap: front.heap, ..StreamLarge::default() })))
+        Some(Stream::Large(Box::new(StreamLarge {
+            nodes,
+            node_sizes: front.sizes,
+            ..StreamLarge::default()
+        })))
     }
 
     fn trim_first_node(&mut self, to: Trim) -> u64 {
         let Some(mut first) = self.nodes.first_entry() else { return 0 };
         let master = *first.key();
-        let node = first.get_mut();
-        let before = node.heap();
-        let removed = match to {
+        let removed = self.node_sizes.change(first.get_mut(), |node| match to {
             Trim::MaxLen(most) => {
                 let mut excess = self.counters.len - most;
                 node.delete_while(master, |_, deleted| {
@@ -155,8 +158,7 @@ impl StreamLarge {
                 })
             }
             Trim::MinId(least) => node.delete_while(master, |id, _| id < least),
-        };
-        self.nodes_heap = self.nodes_heap + node.heap() - before;
+        });
         self.counters.len -= removed;
         removed
     }

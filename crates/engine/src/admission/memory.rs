@@ -34,7 +34,8 @@ impl Engine {
         self.gates.is_nearly_full = self.settings.maxmemory != 0
             && self.settings.victims.is_none()
             && !self.facts.replication.is_replica
-            && bytes - self.facts.node.budget.balance().counted() < NEARLY_FULL;
+            && bytes - self.facts.node.budget.balance().counted() < NEARLY_FULL
+            && !self.keyspace.may_compress_more();
     }
 
     /// Returns whether a command that needs memory is refused, on a node that is full or nearly so.

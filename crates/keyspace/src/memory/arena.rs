@@ -73,12 +73,12 @@ impl Arena {
         (of_node / self.slices).max(if self.slab.is_small() { if_small } else { if_large })
     }
 
-    /// Looks at one chunk and gives its unused memory back to the system, beyond a small reserve. Returns how many
+    /// Looks at one chunk and gives its unused memory back to the system, beyond a small reserve unless it `is_thorough`. Returns how many
     /// pages that were, or `None` after the last chunk; then the next call begins with the first one again.
-    pub fn trim_step(&mut self) -> Option<usize> {
+    pub fn trim_step(&mut self, is_thorough: bool) -> Option<usize> {
         let before = self.mapped();
         if self.trim_at < self.slab.chunks() {
-            self.slab.trim(self.trim_at);
+            self.slab.trim(self.trim_at, is_thorough);
         } else if self.trim_at - self.slab.chunks() < self.heap_chunks() {
             let (heap, index) = self.heap_chunk(self.trim_at - self.slab.chunks());
             heap.trim(index);
@@ -94,7 +94,7 @@ impl Arena {
     pub(super) fn trim_if_idle(&mut self) {
         let in_heaps: usize = self.heaps.iter().map(|heap| heap.resident() - heap.used as usize).sum();
         if self.slab.idle() + in_heaps > self.least_unused() {
-            self.trim_step();
+            self.trim_step(false);
         }
     }
 

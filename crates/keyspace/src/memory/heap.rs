@@ -486,6 +486,6 @@ mod tests {
                 assert_eq!(usize::from((*first).size), CHUNK / GRANULE - 1);
             }
         }
-        while memory.arena(0).trim_step().is_some() {}
+        while memory.arena(0).trim_step(false).is_some() {}
     }
 }

@@ -8,6 +8,7 @@
 
 use super::{Arena, COMMON};
 use crate::adaptive;
+use compression::Learner;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -22,6 +23,7 @@ pub struct NodeMemory {
     cores: Arc<Mutex<Cores>>,
     common: Arc<Mutex<Arena>>,
     adaptive: Arc<adaptive::Shared>,
+    learner: Arc<Learner>,
 }
 
 #[derive(Default)]
@@ -39,6 +41,7 @@ impl Default for NodeMemory {
             cores: Arc::default(),
             common: Arc::new(Mutex::new(Arena::new(COMMON, 1))),
             adaptive: Arc::default(),
+            learner: Arc::default(),
         }
     }
 }
@@ -61,6 +64,12 @@ impl NodeMemory {
     /// Returns what the cores share under the adaptive policy of eviction.
     pub(crate) fn adaptive(&self) -> &Arc<adaptive::Shared> {
         &self.adaptive
+    }
+
+    /// Returns the dictionaries of compression.
+    #[inline]
+    pub(crate) fn learner(&self) -> &Arc<Learner> {
+        &self.learner
     }
 
     /// Locks the arena in which cores without a slice allocate.

@@ -364,12 +364,13 @@ impl Slab {
     }
 
     /// Gives the free pages of a chunk back to the system, or the whole chunk if all its pages are free, beyond a
-    /// small reserve.
-    pub(super) fn trim(&mut self, index: usize) {
-        if self.is_small() {
+    /// small reserve. A small slab has none, nor one that `is_thorough`.
+    pub(super) fn trim(&mut self, index: usize, is_thorough: bool) {
+        let is_thorough = is_thorough || self.is_small();
+        if is_thorough {
             self.trim_pages_in_use(index);
         }
-        let kept = if self.is_small() { 0 } else { KEPT_PAGES };
+        let kept = if is_thorough { 0 } else { KEPT_PAGES };
         let Some(chunk) = &mut self.chunks[index] else { return };
         if chunk.free == u32::MAX && self.free_pages >= PAGES + kept {
             self.free_pages -= PAGES;

@@ -1,4 +1,4 @@
-//! Work that a core does by itself, in bounded steps: expiry, defragmentation, freeing, idle clients.
+//! Work that a core does by itself, in bounded steps: expiry, compression, defragmentation, freeing, idle clients.
 //!
 //! The shell calls `handle_timer` each [`TICK_MS`] milliseconds, and `work_some` at the end of each turn. A snapshot
 //! has a call of its own ([`Core::write_snapshot`]): it takes long, and whatever comes goes first.
@@ -8,8 +8,8 @@
 
 use super::Core;
 use crate::core::missed::Missed;
-use crate::memory::defragment;
 use crate::memory::evict::startup_memory;
+use crate::memory::{compress_some, defragment};
 use crate::replication::hand_over::is_shown_blocked;
 use crate::replication::lost_slots;
 use crate::waits::{Event, Queue};
@@ -131,6 +131,10 @@ impl Core {
             self.memory.look_at_buffers(&mut self.engine);
         }
         self.count_operations(now_ms);
+        if self.engine.keyspace.has_compression() {
+            let load = self.engine.facts().busy;
+            self.engine.keyspace.handle_compression_tick(now_ms, load);
+        }
         self.memory.look_at_system(&mut self.outbox);
         if self.has_memory_limit() || self.has_client_limit() {
             self.memory.of_connections = self.client_limit.measure(&mut self.connections);
@@ -216,7 +220,9 @@ impl Core {
         let loads = self.loader.is_active() && self.load_some();
         let drops = self.engine.keyspace.has_unnamed() && lost_slots::log_some(&self.locks, &mut self.engine);
         let indexes = self.has_indexing() && self.search_some();
-        works || frees || loads || drops || indexes || self.memory.eviction.is_evicting()
+        let compresses = self.engine.keyspace.has_compression()
+            && compress_some(&mut self.engine, &self.locks, &mut self.outbox);
+        works || frees || loads || compresses || drops || indexes || self.memory.eviction.is_evicting()
     }
 
     /// Whether this core has indexes, or has to do with queries.

@@ -22,6 +22,8 @@
 //! A volatile policy keeps *headroom* below the limit for the build of an index. No command is refused for that. When the victims have
 //! run out, the build pauses and gets no headroom, or each new key with an expiry would be evicted at once.
 //!
+//! While compression may still free memory, the node neither evicts nor refuses, until the leeway is used up.
+//!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
 use crate::memory::waste::PROCESS_BYTES;
@@ -210,6 +212,11 @@ impl Eviction {
         limit != 0 && used + self.unused - limit > limit / FAR_ABOVE
     }
 
+    /// Returns the bytes of the process that nobody uses, as far as keys have to make room for them.
+    pub fn unused(&self, engine: &Engine) -> i64 {
+        engine.settings().victims.map_or(0, |_| self.unused)
+    }
+
     /// Returns how many bytes have left this core with slices, less those that have come.
     pub fn moved(&self) -> i64 {
         self.moved
@@ -284,11 +291,11 @@ impl Eviction {
 
     /// Evicts keys if the node is above `maxmemory`.
     pub(crate) fn make_room(&mut self, mut step: Step<'_>) -> Room {
-        let (limit, victims) = (step.engine.settings().maxmemory as i64, step.engine.settings().victims);
+        let limit = step.engine.settings().maxmemory as i64;
         if step.engine.facts().replication.loading {
             self.handle_loading();
         }
-        let excess = step.used + victims.map_or(0, |_| self.unused) - limit;
+        let excess = step.used + self.unused(step.engine) - limit;
         let of_keys = step.engine.keyspace.used_memory();
         self.is_evicting = false;
         if self.merit.is_none_or(|(_, then)| of_keys - then > then.abs() / GROWN) {
@@ -328,6 +335,10 @@ impl Eviction {
         // With sync commit, a replica has to keep what it has acknowledged.
         let is_copy = engine.gates().sync == engine::SyncGate::Replica;
         if replication.is_replica && (is_copy || engine.config().replica_ignore_maxmemory()) {
+            return Room::ACCEPT;
+        }
+        if engine.keyspace.may_compress_more() && self.overrun(used, limit) <= 0 {
+            self.leave_to_others(used);
             return Room::ACCEPT;
         }
         let Some(victims) = engine.settings().victims else { return Room::REFUSE };

@@ -1,5 +1,6 @@
 //! Counts the memory of a core, and gives eviction (`evict.rs`) and defragmentation (`waste.rs`) their figures.
 
+use crate::memory::compress::ValueRoom;
 use crate::memory::evict::{startup_memory, Eviction, Step};
 use crate::memory::indexes::Unfreed;
 use crate::memory::waste::{bytes_of_further_cores, Waste};
@@ -25,6 +26,7 @@ pub(crate) struct Memory {
     pub of_connections: i64,
     pub eviction: Eviction,
     waste: Waste,
+    value_room: ValueRoom,
     pub(super) unfreed: Unfreed,
     system_is_short: bool,
 }
@@ -142,6 +144,9 @@ impl Memory {
     /// or if the system has no memory to give.
     pub fn make_room(&mut self, engine: &mut Engine, locks: &Locks, homes: &Homes, pushes: &mut Pushes) {
         engine.keyspace.follow_time();
+        if engine.keyspace.has_compression() {
+            self.value_room.tell(self.used_by_node(engine) + self.eviction.unused(engine), engine);
+        }
         self.tell_limit(engine);
         if engine.settings().maxmemory == 0
             && !engine.gates().out_of_memory
@@ -152,6 +157,9 @@ impl Memory {
         }
         let step = self.eviction_step(engine, locks, homes);
         let room = self.eviction.make_room(step);
+        if room.freed.is_some_and(|freed| freed > 0) {
+            self.value_room.handle_eviction(engine);
+        }
         if room.freed.is_some() {
             note_latency(LatencyEvent::EvictionCycle, engine);
             // Clients that keep these keys in their caches hear of it before they get any later reply.

@@ -430,8 +430,10 @@ impl Node {
             more = true;
         }
         while let Some(message) = core.poll_control() {
-            if !matches!(message, ToControl::Admin(ToAdmin::ChunkNeeded)) {
-                self.told.push((number, message));
+            match message {
+                ToControl::Admin(ToAdmin::ChunkNeeded) => {}
+                ToControl::Admin(ToAdmin::Train(training)) => training.run(),
+                message => self.told.push((number, message)),
             }
         }
         more

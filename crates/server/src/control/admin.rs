@@ -9,7 +9,7 @@
 //! 3. A new configuration may need other listeners or more open files. These changes are made before it is published.
 //!    The cores get changes of listeners first: when they acknowledge the configuration, no core listens on an old
 //!    address.
-//! 4. New chunks of memory are populated on a thread of this executor, because that would delay a data core.
+//! 4. New chunks of memory are populated, and dictionaries trained, on a thread of this executor, because that would delay a data core.
 
 mod drain;
 mod ending;
@@ -225,6 +225,9 @@ async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
             }
             ToAdmin::Core { message: node::ToAdmin::ConfigApplied(version), .. } => {
                 admin.applied(version).await
+            }
+            ToAdmin::Core { message: node::ToAdmin::Train(training), .. } => {
+                cx.spawn_kept(train(cx.clone(), *training))
             }
             ToAdmin::Core { core, message: node::ToAdmin::ChunkNeeded } => {
                 cx.spawn_kept(supply_chunk(cx.clone(), admin.cores[usize::from(core)].clone()))
@@ -794,6 +797,14 @@ impl Admin {
             }
         }
     }
+}
+
+/// Makes a dictionary for compression, and gives the memory of that work back to the system.
+async fn train(cx: Ctx, training: keyspace::Training) {
+    if let Err(panic) = cx.spawn_blocking(move || training.run()).await {
+        tracing::warn!("No dictionary for compression could be made: {panic}");
+    }
+    runtime::memory::give_back_all();
 }
 
 /// Gets a chunk of memory for a core, as soon as the system has one. The core does not ask again meanwhile.

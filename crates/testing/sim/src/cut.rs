@@ -56,7 +56,9 @@ impl Snapshot {
             while let Some((db, key, value)) = next()? {
                 let value = match value {
                     Value::String(value) => text(&value),
-                    Value::List(list) => joined(list.as_ref().iter().map(|item| item.to_bytes())),
+                    Value::List(list) => {
+                        joined(list.as_ref().iter().map(|item| item.to_bytes().into_owned().into()))
+                    }
                     Value::Set(set) => sorted(set.as_ref().iter().map(|item| item.to_bytes())),
                     _ => panic!("the workload has no others"),
                 };

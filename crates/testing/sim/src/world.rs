@@ -657,6 +657,7 @@ impl World {
                     | ToReplication::SnapshotBegins { .. },
                 )
                 | ToControl::Cluster(node::ToCluster::RoutingApplied(_)) => {}
+                ToControl::Admin(ToAdmin::Train(training)) => training.run(),
                 ToControl::Replication(ToReplication::Snapshot(part)) => self.snapshot.push(part),
                 ToControl::Replication(ToReplication::WritesHeld(held)) => self.writes_are_held(held),
                 ToControl::Replication(ToReplication::Request(request)) => {

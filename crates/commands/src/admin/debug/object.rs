@@ -4,8 +4,9 @@
 //! are never shared, so `refcount` is 1. LISTPACK replies with what Redis prints on its standard output. The
 //! tables here have no chains as Redis's have, so HTSTATS-KEY shows only the number of elements and the size.
 
+use config::Config;
 use datatypes::hash::HashRef;
-use datatypes::list::{ListRef, NodeRef};
+use datatypes::list::ListRef;
 use datatypes::listpack::{Item, Listpack};
 use datatypes::set::SetRef;
 use datatypes::sorted_set::SortedSetRef;
@@ -21,7 +22,7 @@ const STEP: usize = 64 * 1024;
 const SHOWN: usize = 64;
 
 /// Returns the reply of DEBUG OBJECT.
-pub(super) fn line(entry: Entry<'_>, listpack_size: i32, now_ms: u64) -> String {
+pub(super) fn line(entry: Entry<'_>, config: &Config, now_ms: u64) -> String {
     let lru = entry.clock().get();
     let idle = AccessClock::lru(now_ms).get().wrapping_sub(lru) & 0xFF_FFFF;
     let mut line = format!(
@@ -31,22 +32,17 @@ pub(super) fn line(entry: Entry<'_>, listpack_size: i32, now_ms: u64) -> String 
         serialized_length(entry),
     );
     if let ValueRef::List(ListRef::Large(list)) = entry.value() {
-        let (nodes, bytes) = (list.node_count(), list.nodes().map(node_bytes).sum::<usize>());
+        let (nodes, bytes) = (list.node_count(), list.node_bytes());
+        let (listpack_size, compressed) =
+            (config.list_max_listpack_size(), u8::from(config.list_compress_depth() > 0));
         let average = list.len() as f64 / nodes as f64;
         let _ = write!(
             line,
-            " ql_nodes:{nodes} ql_avg_node:{average:.2} ql_listpack_max:{listpack_size} ql_compressed:0 \
+            " ql_nodes:{nodes} ql_avg_node:{average:.2} ql_listpack_max:{listpack_size} ql_compressed:{compressed} \
              ql_uncompressed_size:{bytes}"
         );
     }
     line
-}
-
-fn node_bytes(node: NodeRef<'_>) -> usize {
-    match node {
-        NodeRef::Plain(element) => element.len(),
-        NodeRef::Packed(listpack) => listpack.bytes().len(),
-    }
 }
 
 fn serialized_length(entry: Entry<'_>) -> usize {

@@ -80,7 +80,7 @@ pub(super) fn length(value: ValueRef<'_>) -> u64 {
 fn rows(value: ValueRef<'_>, now_ms: u64) -> Vec<Vec<Cell>> {
     match value {
         ValueRef::Str(string) => vec![vec![Cell::cut(string.bytes(), LONGEST_STRING)]],
-        ValueRef::List(list) => first_rows(list.iter().map(|element| vec![Cell::of(element)])),
+        ValueRef::List(list) => first_rows(list.iter().map(|element| vec![Cell::of(element.item())])),
         ValueRef::Set(set) => first_rows(set.iter().map(|member| vec![Cell::of(member)])),
         ValueRef::SortedSet(set) => {
             first_rows(set.iter().map(|(member, score)| {

@@ -134,7 +134,7 @@ pub(crate) fn pop_from(
     };
     reply.array(count);
     let elements = list.as_ref().iter_from(outermost, from.opposite()).take(count);
-    elements.for_each(|element| write_element(element, reply));
+    elements.for_each(|element| write_element(element.item(), reply));
     if count == length {
         drop(list);
         cx.keys.remove(key);

@@ -2,7 +2,7 @@
 
 use crate::framework::TypeLimits;
 use config::{Config, MaxmemoryPolicy};
-use keyspace::{AccessClock, Form, Keyspace, OwnedValue, INLINE_MAX};
+use keyspace::{AccessClock, CompressionSettings, Form, Keyspace, OwnedValue, INLINE_MAX};
 use rdb::file::Usage;
 use rdb::{Limits, Value, ValueRef};
 use std::sync::Arc;
@@ -34,6 +34,16 @@ pub fn to_store(value: Value) -> OwnedValue {
     }
 }
 
+/// Returns what a configuration wants to have compressed in memory.
+pub fn compression(config: &Config) -> CompressionSettings {
+    let is_test = config.compress_everything();
+    CompressionSettings {
+        of_values: config.value_compression() || is_test,
+        list_depth: config.list_compress_depth() as usize,
+        is_test,
+    }
+}
+
 /// Returns the limits for reading a value: how its encoding is chosen, and how long a string may be.
 pub fn limits(types: &TypeLimits, config: &Config) -> Limits {
     Limits {
@@ -43,6 +53,8 @@ pub fn limits(types: &TypeLimits, config: &Config) -> Limits {
         sorted_set: types.sorted_set,
         string_bytes: usize::try_from(config.proto_max_bulk_len()).unwrap_or(usize::MAX),
         checksum_is_optional: false,
+        compresses_lists: compression(config).is_on(),
+        compresses_streams: compression(config).of_values,
     }
 }
 

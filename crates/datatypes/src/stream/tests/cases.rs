@@ -8,13 +8,13 @@ fn trimming_many_nodes_hands_them_back() {
     for number in 0..2000 {
         stream.add(NewId::Given(id(number + 1)), slices(&pairs(0)), LIMITS, 0).unwrap();
     }
-    let before = stream.nodes_heap;
+    let before = stream.node_sizes.heap;
     let trimmed = stream.trim(Trim::MaxLen(10), false, 0);
     assert_eq!((trimmed.removed, stream.len()), (1990, 10));
     assert_eq!(stream.iter().next().unwrap().id(), id(1991));
     let mut rest = trimmed.rest.unwrap();
     assert_eq!(rest.nodes().len() + stream.nodes().len(), 500);
-    assert_eq!(rest.nodes_heap + stream.nodes_heap, before);
+    assert_eq!(rest.node_sizes.heap + stream.node_sizes.heap, before);
     let mut steps = 1;
     while !rest.dismantle(100) {
         steps += 1;

@@ -116,7 +116,9 @@ pub(crate) fn add_keys(core: &Core, state: &mut State) {
             cursor = core.keyspace().scan(db as u16, cursor, 0..slot::SLOTS, 1000, |entry| {
                 let value = match entry.value() {
                     keyspace::ValueRef::Str(value) => text(value.bytes()),
-                    keyspace::ValueRef::List(list) => joined(list.iter().map(|item| item.to_bytes())),
+                    keyspace::ValueRef::List(list) => {
+                        joined(list.iter().map(|item| item.to_bytes().into_owned().into()))
+                    }
                     keyspace::ValueRef::Set(set) => sorted(set.iter().map(|item| item.to_bytes())),
                     _ => panic!("the workload has no others"),
                 };
