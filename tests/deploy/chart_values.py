@@ -89,6 +89,12 @@ def check_sync_commit_is_off_unless_asked_for() -> None:
     assert "no shard could serve" in failure_of(HELM, "template", CHART, *too_many)
 
 
+def check_compression_is_off_unless_asked_for() -> None:
+    for values, is_on in [([], False), (["compression=true"], True)]:
+        configuration = render(values)["ConfigMap", NAME]["data"]["ringslot.conf"].splitlines()
+        assert ("value-compression yes" in configuration) == is_on, values
+
+
 def check_one_address() -> None:
     for values, line in [([], "plain-port 6380"), (["tls.secret=certificates"], "tls-plain-port 6380")]:
         objects = render(["oneAddress=true", *values])
@@ -193,6 +199,7 @@ def test(program: Path) -> None:
     check_one_value_adds_backups()
     check_the_admin_port_is_off_unless_asked_for()
     check_sync_commit_is_off_unless_asked_for()
+    check_compression_is_off_unless_asked_for()
     check_an_upgrade_keeps_the_secrets()
     check_growing_and_shrinking()
     check_rendering_without_an_api_server()

@@ -23,6 +23,8 @@ pub struct Figures {
     pub memory: u64,
     /// 0 if there is no limit.
     pub maxmemory: u64,
+    /// `None` while no value is compressed.
+    pub compression: Option<Compression>,
     pub lookups: Lookups,
     /// The same for the last minute. `None` at the first look.
     pub rates: Option<Rates>,
@@ -44,6 +46,14 @@ pub struct Lookups {
     pub hits: u64,
     pub misses: u64,
     pub evictions: u64,
+}
+
+/// What the compressed values of a node would take and do take, and the CPU time of compression since the start.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct Compression {
+    pub plain: u64,
+    pub stored: u64,
+    pub cpu_s: u64,
 }
 
 /// For how long the clients of a node have waited for one reason, in sum.
@@ -134,6 +144,11 @@ impl Figures {
             clients: info.number("connected_clients"),
             memory: info.number("used_memory"),
             maxmemory: info.number("maxmemory"),
+            compression: (info.number::<u64>("compressed_values") > 0).then(|| Compression {
+                plain: info.number("compressed_plain_bytes"),
+                stored: info.number("compressed_stored_bytes"),
+                cpu_s: info.number::<f64>("used_cpu_compression").round() as u64,
+            }),
             lookups: Lookups {
                 hits: info.number("keyspace_hits"),
                 misses: info.number("keyspace_misses"),

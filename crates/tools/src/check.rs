@@ -14,6 +14,7 @@ mod commands;
 pub mod configuration;
 mod contents;
 mod damage;
+mod estimate;
 mod examined;
 mod native;
 mod repair;

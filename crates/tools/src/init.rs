@@ -62,6 +62,9 @@ pub struct Options {
     /// The memory limit of each node, such as 4gb or 50% [default: 70% of a host, divided among its nodes]
     #[arg(long, value_name = "SIZE", value_parser = memory_limit)]
     maxmemory: Option<String>,
+    /// Compress values that are seldom used: typical data then takes about half the memory
+    #[arg(long)]
+    compress: bool,
     /// The cores of each node [default: by the processors of its host]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
     cores: Option<u8>,

@@ -26,6 +26,9 @@ syncCommit:
   # replicasPerShard is 2 or more.
   minReplicas: 0
 
+# Values that are seldom used are compressed in memory. docs/manual/compression.md has the gain and the cost.
+compression: false
+
 # Whether two pods may share a host if there is no other place (`preferred`), or never (`required`).
 antiAffinity: preferred
 # Before Kubernetes 1.35, an init container asks the API server for the zone of its pod. That takes a Role which lists the

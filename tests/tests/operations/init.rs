@@ -85,6 +85,7 @@ fn the_files_of_each_shape_pass_the_check_without_a_warning() {
         ("--hosts a --tls --maxmemory 2gb", 1, 0, "maxmemory 2gb"),
         ("--hosts a,b,c --replicas 1 --one-address a", 3, 1, "plain-port 6380"),
         ("--hosts a,b,c --shards 3 --no-sync-commit", 6, 0, "maxmemory 35%"),
+        ("--hosts a --compress", 1, 0, "value-compression yes"),
         ("--hosts a,b,c,d,e --shards 2", 5, 1, "sync-commit yes"),
         ("--hosts fd00::1,fd00::2,[fd00::3] --tls --one-address [fd00::4]:1", 3, 0, "[fd00::3]:7000"),
     ] {

@@ -48,7 +48,7 @@ function nodeCard(node, nodes) {
   );
 }
 
-function figures({ product, version, uptime_s, memory, maxmemory, miss_ratios, keys, clients, ops_per_s, cores, active_cores, lookups, waits }) {
+function figures({ product, version, uptime_s, memory, maxmemory, compression, miss_ratios, keys, clients, ops_per_s, cores, active_cores, lookups, waits }) {
   const core = ({ busy, ops_per_s }, number) => [
     h("span.muted", null, `Core ${number}`),
     meter(busy / 100, busy >= BUSY ? "warning" : ""),
@@ -62,6 +62,7 @@ function figures({ product, version, uptime_s, memory, maxmemory, miss_ratios, k
     cores.length > 0 ? h("div.cores.small", null, cores.slice(0, active_cores).map(core)) : h("p.small", null, `${count(ops_per_s)} ops/s. ${product} does not tell the load of cores.`),
     active_cores < cores.length ? hint(`Active cores: ${active_cores} of ${cores.length}. The others are parked until the load needs them.`) : null,
     waited.length > 0 ? hint(`Clients have waited, in sum: ${waited.join(", ")}.`) : null,
+    compression && hint(`Compression keeps ${bytes(compression.plain)} of values in ${bytes(compression.stored)}. It has taken ${duration(compression.cpu_s)} of CPU time.`),
     miss_ratios && missCurve(miss_ratios, maxmemory),
     hint(
       `${bytes(memory)}${limit} · ${count(keys)} keys · ${plural(clients, "client")}`,

@@ -1,1 +1,291 @@
+use crate::tests::two_cores;
+use crate::{
+    Access, Compressed, CompressionSettings, Cursor, ExpiryChange, Form, Keyspace, NewValue, Room, Setup,
+    Source, ValueRef, View,
+};
+use datatypes::hash::{self, Hash, HashRef, SetExpiry};
+use datatypes::list::{self, End, List, ListRef};
+use slot::SLOTS;
 
+const SETUP: Setup = Setup { core: 0, cores: 1, databases: 2, hash_seed: 9 };
+const ON: CompressionSettings = CompressionSettings { of_values: true, list_depth: 0, is_test: false };
+const FAR: u64 = 1 << 50;
+
+fn mixed(number: u64) -> u64 {
+    let mixed = number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    (mixed ^ mixed >> 29).wrapping_mul(0xbf58_476d_1ce4_e5b9)
+}
+
+fn session(number: u64) -> Vec<u8> {
+    let cookie = r#""cookie":{"originalMaxAge":86400000,"secure":true,"httpOnly":true,"path":"/","sameSite":"strict"}"#;
+    format!(r#"{{{cookie},"csrfSecret":"{:016x}","passport":{{"user":{number}}}}}"#, mixed(number))
+        .into_bytes()
+}
+
+/// A keyspace with a clock.
+struct Node {
+    keys: Keyspace,
+    now_ms: u64,
+}
+
+impl Node {
+    fn new(settings: CompressionSettings) -> Node {
+        let mut keys = Keyspace::new(SETUP);
+        keys.set_compression(settings);
+        Node { keys, now_ms: 1_000_000 }
+    }
+
+    /// Makes a node with so many sessions, which are compressed.
+    fn with_sessions(count: u64) -> Node {
+        let mut node = Node::new(ON);
+        (0..count).for_each(|number| node.set(&format!("session:{number}"), &session(number)));
+        node.rounds(3);
+        assert_eq!((node.keys.compressed().values, node.keys.dictionaries()), (count as i64, 1));
+        node
+    }
+
+    /// Runs something as a command does.
+    fn command<T>(&mut self, name: &str, run: impl FnOnce(&mut View<'_>, &crate::Key<'_>) -> T) -> T {
+        let mut view = View::new(&mut self.keys, 0, self.now_ms, Access::default());
+        let key = view.locate(name.as_bytes());
+        let result = run(&mut view, &key);
+        self.keys.compress_all_written();
+        result
+    }
+
+    fn set(&mut self, name: &str, value: &[u8]) {
+        self.command(name, |view, key| view.set(key, NewValue::Copy(value, Form::Auto), ExpiryChange::Clear));
+    }
+
+    fn get(&mut self, name: &str) -> Vec<u8> {
+        self.command(name, |view, key| view.find(key).expect("it is there").string().bytes().to_vec())
+    }
+
+    fn push(&mut self, name: &str, element: &[u8]) {
+        self.command(name, |view, key| {
+            view.edit::<List>(key).expect("a list").push(
+                [element].into_iter(),
+                End::Back,
+                &list::Limits::default(),
+            )
+        });
+    }
+
+    fn is_compressed(&self, name: &str) -> bool {
+        let entry =
+            self.keys.find(0, self.keys.locate(name.as_bytes()), name.as_bytes()).expect("it is there");
+        entry.savings().stored > 0
+    }
+
+    fn rounds(&mut self, count: usize) {
+        for _ in 0..count {
+            self.now_ms += 5_000;
+            self.keys.compress_at_once(self.now_ms);
+        }
+    }
+
+    /// Checks that the counts are the sums over all keys.
+    fn check_counts(&self) {
+        let mut sum = Compressed::default();
+        self.keys.scan(0, Cursor::START, 0..SLOTS, usize::MAX, |entry| {
+            let savings = entry.savings();
+            sum += Compressed {
+                values: (savings.stored > 0).into(),
+                plain: savings.plain,
+                stored: savings.stored,
+            };
+        });
+        assert_eq!(self.keys.compressed(), sum);
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn cold_values_shrink_and_read_as_before_and_hot_ones_become_plain() {
+    let mut node = Node::with_sessions(3000);
+    let Compressed { plain, stored, .. } = node.keys.compressed();
+    assert!(stored * 3 < plain, "{stored} of {plain}");
+    assert!((0..3000).all(|number| node.get(&format!("session:{number}")) == session(number)));
+    (0..100).for_each(|_| _ = node.get("session:7"));
+    node.rounds(1);
+    assert_eq!((node.is_compressed("session:7"), node.keys.compressed().values), (false, 2999));
+    node.rounds(5);
+    assert!(node.is_compressed("session:7") && !node.keys.is_compressing());
+    node.check_counts();
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn values_that_are_new_or_expire_soon_or_do_not_shrink_stay_plain() {
+    let mut node = Node::with_sessions(3000);
+    let random: Vec<u8> = (0..200).flat_map(|at| mixed(at).to_le_bytes()).collect();
+    node.set("random", &random);
+    node.set("brief", &session(1));
+    let expiry = Some(node.now_ms + 20_000);
+    node.command("brief", |view, key| view.set_expiry(key, expiry));
+    for _ in 0..3 {
+        node.set("rewritten", &session(2));
+        node.rounds(1);
+    }
+    assert_eq!(["random", "brief", "rewritten"].map(|name| node.is_compressed(name)), [false; 3]);
+    node.command("brief", |view, key| view.remove(key));
+    node.rounds(4);
+    assert!(node.is_compressed("rewritten") && !node.keys.is_compressing(), "nothing is tried again");
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_compressed_string_can_get_an_expiry_be_changed_and_be_renamed() {
+    let mut node = Node::with_sessions(3000);
+    let long = session(1).repeat(500);
+    node.set("long", &long);
+    node.rounds(2);
+    for (name, value) in [("session:5", session(5)), ("long", long)] {
+        node.command(name, |view, key| view.set_expiry(key, Some(FAR)));
+        assert!(node.is_compressed(name));
+        assert_eq!(
+            node.command(name, |view, key| view.look(key).and_then(|entry| entry.length())),
+            Some(value.len())
+        );
+        node.command(name, |view, key| view.append(key, b"!"));
+        node.rounds(3);
+        assert!(node.is_compressed(name));
+        let record = node.command(name, |view, key| view.take(key)).expect("it is there");
+        assert_eq!(record.expiry, Some(FAR));
+        node.command("renamed", |view, key| view.put(key, record));
+        assert_eq!(node.get("renamed"), [&value[..], b"!"].concat());
+        node.check_counts();
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn several_values_can_be_read_at_once_and_a_replaced_one_is_not_read_stale() {
+    let mut node = Node::with_sessions(3000);
+    let find = |number: u64| {
+        let name = format!("session:{number}").into_bytes();
+        node.keys.find(0, node.keys.locate(&name), &name).expect("it is there").string().bytes()
+    };
+    let all: Vec<&[u8]> = [1, 2, 1, 3, 2].map(find).into();
+    assert_eq!(all, [1, 2, 1, 3, 2].map(session));
+    node.keys.set_room_for_values(Room::Full, Source::Clients);
+    node.set("session:1", &session(4));
+    assert!(node.is_compressed("session:1") && node.get("session:1") == session(4));
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_full_node_does_not_grow_by_deletions_pops_and_expiring_fields() {
+    let (mut node, limits) = (Node::with_sessions(3000), hash::Limits::with_seed(1));
+    node.keys.set_room_for_values(Room::Full, Source::Clients);
+    for number in 0..2000 {
+        node.command(&format!("hash:{number}"), |view, key| {
+            let mut hash = view.edit::<Hash>(key).expect("a hash");
+            for field in 0..8 {
+                let expiry = if field == 7 { SetExpiry::At(FAR) } else { SetExpiry::End };
+                hash.set(&[b'a' + field], &session(number + u64::from(field)), expiry, 0, &limits);
+            }
+        });
+    }
+    (0..60_000).for_each(|number| node.push(&format!("list:{}", number % 500), &session(number)));
+    node.rounds(4);
+    let before = node.keys.used_memory();
+    assert!(node.keys.compressed().plain > 3 * node.keys.compressed().stored);
+    for number in 0..2000 {
+        node.command(&format!("hash:{number}"), |view, key| {
+            view.edit::<Hash>(key).expect("a hash").remove(b"a", 0)
+        });
+        node.command(&format!("list:{}", number % 500), |view, key| {
+            view.edit::<List>(key).expect("a list").pop(End::Back, &list::Limits::default(), |_| ())
+        });
+    }
+    let expired = std::iter::repeat_with(|| node.keys.active_expire(FAR + 1, 1000, |_| true, |_, _, _| ()))
+        .position(|it| it.done);
+    node.keys.compress_some(|_| true);
+    assert!(expired.is_some() && node.keys.used_memory() < before, "{before} to {}", node.keys.used_memory());
+    assert_eq!(
+        node.command("hash:9", |view, key| view.read::<HashRef>(key).map(|hash| hash.map(HashRef::len))),
+        Ok(Some(6))
+    );
+    node.check_counts();
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn the_depth_alone_compresses_the_inner_nodes_of_lists_as_they_are_pushed() {
+    let mut node = Node::new(CompressionSettings { list_depth: 1, ..CompressionSettings::default() });
+    (0..5000).for_each(|number| node.push("queue", &session(number)));
+    node.set("string", &session(1).repeat(9));
+    let saved = node.keys.compressed();
+    assert!(saved.plain > 4 * saved.stored && saved.plain > 4800 * session(0).len() as i64, "{saved:?}");
+    node.rounds(3);
+    assert_eq!((node.keys.compressed(), node.keys.dictionaries()), (saved, 0));
+    node.command("queue", |view, key| {
+        let list = view.read::<ListRef>(key).expect("a list").expect("it is there");
+        assert!(list.iter().map(|element| element.to_bytes().into_owned()).eq((0..5000).map(session)));
+    });
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn without_compression_all_becomes_as_it_was_once_there_is_room() {
+    let mut node = Node::with_sessions(3000);
+    (0..5000).for_each(|number| node.push("queue", &session(number)));
+    node.rounds(6);
+    node.keys.set_compression(CompressionSettings::default());
+    node.keys.set_room_for_values(Room::Evicting, Source::Clients);
+    let before = node.keys.compressed();
+    node.set("session:1", &session(1));
+    node.rounds(2);
+    assert_eq!(node.keys.compressed(), before);
+
+    node.keys.set_room_for_values(Room::Ample, Source::Clients);
+    node.rounds(3);
+    assert_eq!((node.keys.compressed(), node.keys.dictionaries()), (Compressed::default(), 0));
+    node.keys.scan(0, Cursor::START, 0..SLOTS, usize::MAX, |entry| assert!(!entry.record.is_tagged()));
+    assert!(!node.keys.is_compressing() && node.get("session:2") == session(2));
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_flush_ends_the_dictionary_but_a_snapshot_still_reads_the_removed_values() {
+    let mut node = Node::with_sessions(3000);
+    node.keys.keep_removed();
+    node.keys.flush_all();
+    let mut read = 0;
+    for mut table in node.keys.take_removed().tables {
+        while !table.is_read() {
+            node.keys.read_removed(&mut table, 100, |_| false, |entry| {
+                read += u64::from(matches!(entry.value(), ValueRef::Str(string) if string.bytes().starts_with(b"{\"cookie")));
+                false
+            });
+        }
+        node.keys.free_table(table);
+    }
+    while node.keys.background(1000) {}
+    assert_eq!((read, node.keys.compressed(), node.keys.dictionaries()), (3000, Compressed::default(), 0));
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn values_keep_their_dictionaries_from_core_to_core() {
+    let (first, second) = two_cores(Setup { cores: 2, ..SETUP });
+    let mut cores = [first, second].map(|keys| Node { keys, now_ms: 0 });
+    cores.iter_mut().for_each(|core| core.keys.set_compression(CompressionSettings { is_test: true, ..ON }));
+    for number in 0..300 {
+        let name = format!("key:{}", number % 40);
+        let slot = slot::slot_of(name.as_bytes());
+        let [home, borrower] = if slot::home_of(slot, 2) == 0 { [0, 1] } else { [1, 0] };
+        let lent = cores[home].keys.detach(slot);
+        cores[borrower].keys.attach(lent);
+        assert!(number < 40 || cores[borrower].get(&name) == session(number - 40));
+        cores[borrower].set(&name, &session(number));
+        let lent = cores[borrower].keys.detach(slot);
+        cores[home].keys.attach(lent);
+        cores[number as usize % 2].rounds(1);
+    }
+    assert!(cores[0].keys.learner().shelf.changes() > 50);
+    let mut sum = cores[0].keys.compressed();
+    sum += cores[1].keys.compressed();
+    assert_eq!(sum.values, 40);
+}

@@ -57,7 +57,7 @@ impl Snapshot {
                 let value = match value {
                     Value::String(value) => text(&value),
                     Value::List(list) => {
-                        joined(list.as_ref().iter().map(|item| item.to_bytes().into_owned().into()))
+                        joined(list.as_ref().iter().map(|item| item.to_bytes().into_owned()))
                     }
                     Value::Set(set) => sorted(set.as_ref().iter().map(|item| item.to_bytes())),
                     _ => panic!("the workload has no others"),

@@ -1,5 +1,6 @@
 //! What an RDB file has: who has written it, keys by type, functions.
 
+use super::estimate::Estimate;
 use crate::key_reader::{Found, KeyReader, Stop};
 use chrono::{DateTime, SecondsFormat, Utc};
 use indicatif::ProgressBar;
@@ -26,6 +27,7 @@ pub struct Contents {
     /// How many keys there are of each type.
     pub types: BTreeMap<&'static str, u64>,
     pub expiring: u64,
+    estimate: Estimate,
     /// Whether a hash has fields that expire.
     pub has_expiring_fields: bool,
     /// Whether a stream remembers its producers.
@@ -64,7 +66,7 @@ impl Contents {
             }
             let mut visit = |found: Found<'_>| {
                 is_complete |= matches!(found, Found::End);
-                contents.note(&found);
+                contents.note(found);
                 Ok(())
             };
             match reader.handle_bytes(bytes, &mut visit) {
@@ -81,7 +83,7 @@ impl Contents {
     }
 
     /// Adds something that was found in the file.
-    pub fn note(&mut self, found: &Found<'_>) {
+    pub fn note(&mut self, found: Found<'_>) {
         match found {
             Found::Fact { name, value } => {
                 let [name, value] = [name, value].map(|text| String::from_utf8_lossy(text).into_owned());
@@ -98,6 +100,7 @@ impl Contents {
                 self.has_producers |= entry.value.as_ref().has_producers();
                 self.has_expiring_fields |=
                     matches!(&entry.value, Value::Hash(hash) if hash.as_ref().next_expiry().is_some());
+                self.estimate.add(entry);
             }
             Found::DamagedKey { database, key, reason } => {
                 self.damaged.0 += 1;
@@ -122,6 +125,9 @@ impl Contents {
         let types: Vec<String> = self.types.iter().map(|(name, count)| format!("{name} {count}")).collect();
         let types = if types.is_empty() { String::new() } else { format!(" ({})", types.join(", ")) };
         lines.push(format!("keys: {}{types}, expiring: {}", self.keys(), self.expiring));
+        if self.keys() > 0 {
+            lines.push(self.estimate.describe());
+        }
         if !self.left_out.is_empty() {
             lines.push(format!("a Ringslot node cannot load everything: {}", self.left_out));
         }

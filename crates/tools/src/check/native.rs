@@ -34,7 +34,7 @@ pub fn check(
     let bar = progress.bytes("Reading keys", Some(length));
     let mut contents = Contents::default();
     let damage = read(path, |length| bar.inc(length), &mut |found| {
-        contents.note(&found);
+        contents.note(found);
         Ok(())
     })?;
     bar.finish_and_clear();

@@ -133,8 +133,13 @@ fn data(layout: &Layout<'_>, node: &Node<'_>) -> String {
          # At the limit, writes are refused. For a cache, choose the policy allkeys-adaptive.\n\
          maxmemory {}\n\
          maxmemory-policy noeviction\n\
-         {}",
+         {}{}",
         layout.maxmemory(),
+        if layout.options.compress {
+            "# Values that are seldom used are compressed.\nvalue-compression yes\n"
+        } else {
+            ""
+        },
         cores.map(|cores| format!("cores {cores}\n")).unwrap_or_default()
     )
 }

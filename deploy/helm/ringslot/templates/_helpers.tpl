@@ -122,6 +122,9 @@ cluster-replicas-vote yes
 sync-commit yes
 min-sync-replicas {{ int .Values.syncCommit.minReplicas }}
 {{- end }}
+{{- if .Values.compression }}
+value-compression yes
+{{- end }}
 {{- if not .Values.auth.enabled }}
 protected-mode no
 {{- end }}

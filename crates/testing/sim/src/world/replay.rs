@@ -117,7 +117,7 @@ pub(crate) fn add_keys(core: &Core, state: &mut State) {
                 let value = match entry.value() {
                     keyspace::ValueRef::Str(value) => text(value.bytes()),
                     keyspace::ValueRef::List(list) => {
-                        joined(list.iter().map(|item| item.to_bytes().into_owned().into()))
+                        joined(list.iter().map(|item| item.to_bytes().into_owned()))
                     }
                     keyspace::ValueRef::Set(set) => sorted(set.iter().map(|item| item.to_bytes())),
                     _ => panic!("the workload has no others"),
