@@ -1,4 +1,9 @@
-//! Random commands that the simulator, the soak test and the black-box suites share.
+//! Random commands and data that the simulator, the soak test, the black-box suites and the benchmarks share.
+
+pub mod realistic;
+mod zipf;
+
+pub use zipf::Zipf;
 
 /// Returns a number below the given one.
 pub type Random<'a> = &'a mut dyn FnMut(u64) -> u64;
