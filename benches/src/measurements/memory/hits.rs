@@ -11,6 +11,7 @@ use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::Server;
 use std::path::PathBuf;
+use workloads::Zipf;
 
 const PIPELINE: usize = 64;
 const VALUE: usize = 100;
@@ -52,36 +53,14 @@ struct Trace {
     requests: Vec<(String, usize)>,
 }
 
-/// Draws the nth key with a probability of 1 / n^exponent.
-struct Zipf {
-    /// For each key, the weight of it and of all before it.
-    sums: Vec<f64>,
-    random: Random,
-}
-
-impl Zipf {
-    fn new(exponent: f64, keys: usize) -> Zipf {
-        let add = |sum: &mut f64, rank: usize| {
-            *sum += (rank as f64).powf(-exponent);
-            Some(*sum)
-        };
-        Zipf { sums: (1..=keys).scan(0.0, add).collect(), random: Random::new(7) }
-    }
-
-    fn next(&mut self) -> usize {
-        let at = below_one(&mut self.random) * self.sums[self.sums.len() - 1];
-        self.sums.partition_point(|sum| *sum < at)
-    }
-}
-
 fn below_one(random: &mut Random) -> f64 {
     (random.next_u64() >> 11) as f64 / (1u64 << 53) as f64
 }
 
 fn generated(&Options { keys, requests, .. }: &Options) -> Vec<Trace> {
     let trace = |name: &str, exponent: f64, request: &dyn Fn(usize, usize) -> (usize, usize)| {
-        let mut zipf = Zipf::new(exponent, keys);
-        let requests = (0..requests).map(|at| request(at, zipf.next()));
+        let (zipf, mut random) = (Zipf::new(exponent, keys), Random::new(7));
+        let requests = (0..requests).map(|at| request(at, zipf.rank(random.next_u64())));
         Trace {
             name: name.into(),
             requests: requests.map(|(key, bytes)| (format!("key:{key}"), bytes)).collect(),
