@@ -8,6 +8,7 @@ mod alone;
 mod chart;
 mod clients;
 mod flags;
+mod footprint;
 mod interrupt;
 mod machine;
 mod measurements;

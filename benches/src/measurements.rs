@@ -36,6 +36,7 @@ mod latency {
 }
 mod memory {
     pub mod bgsave;
+    pub mod data_sets;
     pub mod hits;
     pub mod key_memory;
     pub mod overfull;
@@ -79,6 +80,7 @@ pub enum Measurement {
     Latency(latency::fixed_rates::Options),
     Stalls(latency::stalls::Options),
     Turns(latency::turns::Options),
+    DataSets(memory::data_sets::Options),
     KeyMemory(memory::key_memory::Options),
     Bgsave(memory::bgsave::Options),
     Hits(memory::hits::Options),
@@ -120,6 +122,7 @@ impl Measurement {
             Measurement::Latency(options) => latency::fixed_rates::run(options),
             Measurement::Stalls(options) => latency::stalls::run(options),
             Measurement::Turns(options) => latency::turns::run(options),
+            Measurement::DataSets(options) => memory::data_sets::run(options),
             Measurement::KeyMemory(options) => memory::key_memory::run(options),
             Measurement::Bgsave(options) => memory::bgsave::run(options),
             Measurement::Hits(options) => memory::hits::run(options),

@@ -32,6 +32,17 @@ pub fn proportional(server: &Server) -> u64 {
     [server.pid()].into_iter().chain(children).filter_map(kilobytes).sum::<u64>() * 1024
 }
 
+/// Returns the bytes that a server has allocated and touched. Unlike its resident bytes, they leave out the pages of its program.
+pub fn anonymous(server: &Server) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).expect("the server lives");
+    let kilobytes = |field: &str| {
+        status
+            .lines()
+            .find_map(|line| line.strip_prefix(field)?.trim().strip_suffix(" kB")?.parse::<u64>().ok())
+    };
+    ["RssAnon:", "RssShmem:", "VmSwap:"].into_iter().filter_map(kilobytes).sum::<u64>() * 1024
+}
+
 /// Returns the server's resident bytes when they no longer change, or after five seconds.
 pub fn settled(server: &Server) -> u64 {
     let mut now = resident_bytes(server.pid());

@@ -94,6 +94,35 @@ impl Choice {
     }
 }
 
+// The options that choose the servers, with a second Ringslot that compresses.
+#[derive(clap::Args)]
+pub struct WithCompression {
+    #[command(flatten)]
+    servers: Choice,
+    /// The directive that the compressing Ringslot gets. Another one shows what that one changes
+    #[arg(long, value_name = "NAME=VALUE", default_value = "value-compression=yes", value_parser = directive)]
+    directive: (String, String),
+}
+
+fn directive(text: &str) -> Result<(String, String), &'static str> {
+    text.split_once('=').map(|(name, value)| (name.into(), value.into())).ok_or("it is no NAME=VALUE")
+}
+
+impl WithCompression {
+    /// Prints the setting. Returns the names and the default settings of Ringslot, of Ringslot with compression, and of at most so
+    /// many other servers, of which Valkey is the first.
+    pub fn announce(&self, others: usize) -> Result<Vec<(String, Setup)>, String> {
+        let (mut sides, (directive, value)) = (self.servers.sides()?, &self.directive);
+        sides.truncate(others.saturating_add(1));
+        let compressing = "Ringslot, compressed";
+        println!("{}\n- {compressing}: `{directive} {value}`\n", setting(&sides));
+        let mut all: Vec<_> =
+            sides.into_iter().map(|side| (side.name, servers::setup(&side.program, 0))).collect();
+        all.insert(1, (compressing.into(), all[0].1.clone().with(directive, value)));
+        Ok(all)
+    }
+}
+
 /// Returns the program that RINGSLOT_BIN names, or else one that cargo has built.
 pub fn ringslot() -> Result<Program, String> {
     let target = Path::new(ROOT).join(env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into()));
