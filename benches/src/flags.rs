@@ -98,7 +98,7 @@ pub fn plan(words: &[String]) -> Result<Plan, clap::Error> {
             (Err(_), Err(why)) => return Err(why),
             (turns, stalls) => turns.into_iter().chain(stalls).collect(),
         },
-        Some(name) if Measurement::has_subcommand(name) && !["types", "bgsave"].contains(&name) => {
+        Some(name) if Measurement::has_subcommand(name) && !["types", "shapes", "bgsave"].contains(&name) => {
             vec![parse(name, rest)?]
         }
         Some(_) => {
@@ -248,6 +248,7 @@ mod tests {
         assert_eq!(translated("--bgsave --no-cpu --no-memory --quick"), ["bgsave --rounds=1 --keys=100000"]);
         let quick = "key-memory --keys=100000 --shapes=string --shapes=ttl --wait=5";
         assert_eq!(translated("--quick --no-cpu"), [quick]);
+        assert_eq!(translated("--shapes ttl --no-cpu"), ["key-memory --shapes=ttl"]);
         assert_eq!(plan(&words("--out d --cluster")).unwrap().out, Some(("d".into(), "-cluster.md")));
         assert_eq!(plan(&words("--out d --quick")).unwrap().out, None);
     }

@@ -40,6 +40,7 @@ mod memory {
     pub mod hits;
     pub mod key_memory;
     pub mod overfull;
+    pub mod shapes;
 }
 mod persistence {
     pub mod fsyncs;
@@ -81,6 +82,7 @@ pub enum Measurement {
     Stalls(latency::stalls::Options),
     Turns(latency::turns::Options),
     DataSets(memory::data_sets::Options),
+    Shapes(memory::shapes::Options),
     KeyMemory(memory::key_memory::Options),
     Bgsave(memory::bgsave::Options),
     Hits(memory::hits::Options),
@@ -123,6 +125,7 @@ impl Measurement {
             Measurement::Stalls(options) => latency::stalls::run(options),
             Measurement::Turns(options) => latency::turns::run(options),
             Measurement::DataSets(options) => memory::data_sets::run(options),
+            Measurement::Shapes(options) => memory::shapes::run(options),
             Measurement::KeyMemory(options) => memory::key_memory::run(options),
             Measurement::Bgsave(options) => memory::bgsave::run(options),
             Measurement::Hits(options) => memory::hits::run(options),
