@@ -1,5 +1,6 @@
 //! The clients that put load on a server, or measure how long it takes to answer.
 
+pub mod cache;
 pub mod huge;
 pub mod loads;
 pub mod mixed;

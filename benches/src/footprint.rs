@@ -108,6 +108,11 @@ impl Loaded {
         }
         Ok(())
     }
+
+    /// Returns the servers.
+    pub fn servers(&self) -> &[Server] {
+        &self.servers
+    }
 }
 
 /// Encoded commands.

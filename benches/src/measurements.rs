@@ -36,6 +36,8 @@ mod latency {
 }
 mod memory {
     pub mod bgsave;
+    pub mod compression;
+    pub mod compression_misses;
     pub mod data_sets;
     pub mod hits;
     pub mod key_memory;
@@ -83,6 +85,8 @@ pub enum Measurement {
     Turns(latency::turns::Options),
     DataSets(memory::data_sets::Options),
     Shapes(memory::shapes::Options),
+    Compression(memory::compression::Options),
+    CompressionMisses(memory::compression_misses::Options),
     KeyMemory(memory::key_memory::Options),
     Bgsave(memory::bgsave::Options),
     Hits(memory::hits::Options),
@@ -126,6 +130,8 @@ impl Measurement {
             Measurement::Turns(options) => latency::turns::run(options),
             Measurement::DataSets(options) => memory::data_sets::run(options),
             Measurement::Shapes(options) => memory::shapes::run(options),
+            Measurement::Compression(options) => memory::compression::run(options),
+            Measurement::CompressionMisses(options) => memory::compression_misses::run(options),
             Measurement::KeyMemory(options) => memory::key_memory::run(options),
             Measurement::Bgsave(options) => memory::bgsave::run(options),
             Measurement::Hits(options) => memory::hits::run(options),
