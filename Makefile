@@ -124,7 +124,7 @@ TOGETHER ?= no
 MINUTES ?= 10
 MEGABYTES ?= 300
 EVENTS ?=
-# The arguments of benches/run for `make bench`, in place of `clients` and `shipped`. For `make bench-cores`, more arguments.
+# The arguments of benches/run for `make bench`, in place of its usual measurements. For `make bench-cores`, more arguments.
 BENCH_ARGS ?=
 
 TARGET := $(abspath $(or $(CARGO_TARGET_DIR),target))
@@ -414,15 +414,16 @@ miri: compiler ## Look for undefined behaviour in unsafe code; half an hour
 
 .PHONY: bench
 bench: compiler redis $(if $(filter vectors search,$(BENCH_ARGS)),bench-python)
-bench: ## Compare throughput, latency and CPU time with every installed Redis and Valkey; `make peers` adds the newest [BENCH_ARGS]
+bench: ## Compare throughput, latency, CPU time and memory with every installed Redis and Valkey; `make peers` adds the newest [BENCH_ARGS]
 	cargo build --release --locked --bin ringslot
 	export RINGSLOT_BIN="$(TARGET)/release/ringslot"
-	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),benches/run clients && benches/run shipped --only-replicated --cores 0)
+	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),benches/run clients && benches/run shipped --only-replicated --cores 0 \
+	    && benches/run data-sets && benches/run shapes)
 
 .PHONY: bench-all
-bench-all: bench node bench-python ## Add CPU time under 30 loads, jobs, cores, further types and the mirror; an hour, and downloads a model
+bench-all: bench node bench-python ## Add CPU time under 30 loads, jobs, cores, further types, compression and the mirror; over an hour, and downloads a model
 	export RINGSLOT_BIN="$(TARGET)/release/ringslot"
-	for measurement in compare jobs many-cores waking busiest-thread further-types vectors search growth mirror; do
+	for measurement in compare jobs many-cores waking busiest-thread further-types vectors search growth compression compression-misses mirror; do
 	    benches/run $$measurement
 	done
 
