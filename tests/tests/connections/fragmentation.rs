@@ -136,3 +136,14 @@ fn a_primary_and_its_replica_keep_no_buffers_of_large_commands() {
         await_resident_below("the replica shrinks", &replica, 100 * MIB);
     }
 }
+
+#[test]
+fn memory_goes_back_between_the_fields_of_large_hashes() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client().with_deadline(PATIENCE);
+    let on_field =
+        |name: &str, number: usize| vec![name.into(), format!("hash:{}", number % 7), number.to_string()];
+    send(&mut client, (0..KEYS).map(|number| [on_field("HSET", number), vec!["x".repeat(VALUE)]].concat()));
+    send(&mut client, (0..KEYS).filter(|number| number % 5 != 0).map(|number| on_field("HDEL", number)));
+    await_resident_below("the node shrinks", &server, LIMIT / 5 + 100 * MIB);
+}

@@ -2,6 +2,7 @@
 
 mod client_filters;
 mod client_reports;
+mod compression;
 mod counts;
 mod every_command;
 mod eviction;

@@ -23,6 +23,7 @@ const BATCH: usize = 32;
 /// About how many nanoseconds it takes to enter a table, and to look at a record.
 const TABLE_NS: u64 = 150;
 const RECORD_NS: u64 = 40;
+const TEST_NS: u64 = 1_000;
 /// When rounds have freed this part of a core's memory, the holes are closed.
 const WORTH_DEFRAGMENTING: i64 = 16;
 
@@ -121,6 +122,10 @@ impl Keyspace {
     /// To be called at the end of each turn: takes the step that is due. Only slots that `home` accepts are touched.
     pub fn compress_some(&mut self, home: impl Fn(Slot) -> bool) -> Stepped {
         self.compress_all_written();
+        let is_test = self.compression.policy.settings().is_test;
+        if is_test {
+            self.look_at_learner();
+        }
         let (room, before) = (self.compression.policy.room(), self.own_memory());
         let is_needed = self.compression.policy.is_unsettled() || self.learner().misses(self.slices());
         let (is_hurried, walk) = (is_needed && room == Room::Full, &mut self.compression.walk);
@@ -128,7 +133,8 @@ impl Keyspace {
             walk.pace.handle_growth((before - walk.used_then).max(0) as u64);
         }
         walk.used_then = before;
-        let budget_ns = walk.pace.budget_ns(is_hurried);
+        // A test gets a step in each turn, also where no time passes.
+        let budget_ns = walk.pace.budget_ns(is_hurried).max(if is_test { TEST_NS } else { 0 });
         if budget_ns == 0 {
             return Stepped::default();
         }

@@ -41,6 +41,9 @@ pub use tight_budget::run_with_tight_budget;
 /// A run that needs more steps than this is stuck.
 const STEPS: u64 = 20_000;
 
+/// In the seeds that have this bit, nodes compress every value at once, and change their dictionary all the time.
+pub const COMPRESSING: u64 = 1 << 33;
+
 /// The keys of the workload. They are on different cores, with any number of cores.
 pub const KEYS: [Key; 6] = ["a", "b", "e", "e{a}", "i", "m"];
 
@@ -182,6 +185,9 @@ impl World {
         let count = 1 + random.below(4) as usize;
         let mut world = World::of_model(model, count, random);
         world.park_by(seed);
+        if seed & COMPRESSING != 0 {
+            world.configure(&[("compress-everything", "yes")]);
+        }
         world.cut_at = (world.random.below(2) == 0).then(|| 1 + world.random.below(100));
         let clients = 2 + world.random.below(2) as usize;
         world.has_full_turns = seed % 16 >= 8;

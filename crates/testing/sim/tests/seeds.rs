@@ -2,7 +2,7 @@
 
 use commands::statistics::WaitReason;
 use sim::fleet::{self, Pairs, Plot, Summary, SyncRun, SYNC_CANARIES};
-use sim::world::{Way, CROSSINGS};
+use sim::world::{Way, COMPRESSING, CROSSINGS};
 use sim::Failure;
 
 /// How long a cluster runs here, and a node with a failing disk; seconds of simulated time.
@@ -49,6 +49,38 @@ in_chunks!(
     from_0: 0..1_000,
     from_1000: 1_000..2_000,
 );
+
+mod with_every_value_compressed {
+    use super::*;
+
+    fn seeds(count: u64) -> impl Iterator<Item = u64> {
+        (0..count).map(|seed| seed | COMPRESSING)
+    }
+
+    #[test]
+    fn cores_agree() {
+        run_all(seeds(600), sim::run);
+        run_all(seeds(400), sim::run_with_parking);
+    }
+
+    #[test]
+    fn a_cluster_survives_faults_and_moves() {
+        run_all(seeds(2), |seed| fleet::run_shrunk(seed, 30));
+        run_all(seeds(6), fleet::run_atomic_move);
+    }
+
+    #[test]
+    fn documents_and_their_indexes_stay_as_they_are() {
+        run_all(seeds(2), fleet::run_further_types);
+        run_all(seeds(10), fleet::run_search);
+    }
+
+    #[test]
+    fn files_have_every_write_and_jobs_make_progress() {
+        run_all(seeds(4), fleet::run_kills);
+        run_all(seeds(6), fleet::run_progress);
+    }
+}
 
 #[test]
 fn commands_that_wait_for_room_keep_their_order() {

@@ -58,6 +58,8 @@ pub(super) struct Settings {
     pub scale: Scale,
     /// The zones of the hosts for which a scenario has chosen one.
     pub zones: BTreeMap<usize, u64>,
+    /// `compress-everything`
+    pub compresses: bool,
     /// Further directives.
     pub others: &'static [(&'static str, &'static str)],
 }
@@ -84,6 +86,7 @@ impl Settings {
             sync_commit: None,
             scale: Scale::default(),
             zones: BTreeMap::new(),
+            compresses: seed & crate::world::COMPRESSING != 0,
             others: &[],
         }
     }
@@ -124,6 +127,7 @@ impl Settings {
             ("repl-diskless-sync-delay", "0"),
             ("enable-debug-command", "yes"),
             ("cores", &cores.to_string()),
+            ("compress-everything", yes(self.compresses)),
             ("save", self.save),
             ("snapshot-format", self.snapshot_format),
             ("appendonly", yes(self.appendfsync.is_some())),

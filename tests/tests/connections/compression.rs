@@ -1,0 +1,234 @@
+//! Tests `value-compression` with realistic data: what fits once fits again, and no client can tell.
+
+use ringslot_tests::client::Client;
+use ringslot_tests::mirror::{url, Mirror};
+use ringslot_tests::nodes::{my_id, own_all_slots};
+use ringslot_tests::process::peak_resident_bytes;
+use ringslot_tests::replicas::{count, follow, info, wait_in_sync};
+use ringslot_tests::server::{Server, Setup, TempDir};
+use ringslot_tests::{tools, wait};
+use std::time::Duration;
+use workloads::realistic::{Command, DataSet};
+
+const PATIENCE: Duration = Duration::from_secs(240);
+const MIB: u64 = 1 << 20;
+const LIMIT: u64 = 64 * MIB;
+
+fn node() -> Setup {
+    Setup::subject(4)
+        .with("value-compression", "yes")
+        .with("maxmemory", &LIMIT.to_string())
+        .with("repl-diskless-sync-delay", "0")
+}
+
+fn client_of(server: &Server) -> Client {
+    server.client().with_deadline(PATIENCE)
+}
+
+fn data(name: &str) -> DataSet {
+    DataSet::named(name).expect("a data set")
+}
+
+/// Sends commands in pipelines. Returns false as soon as one is refused for lack of memory.
+fn send(client: &mut Client, commands: impl Iterator<Item = Command>) -> bool {
+    let mut commands = commands.peekable();
+    while commands.peek().is_some() {
+        for reply in client.pipeline(&commands.by_ref().take(100).collect::<Vec<_>>()) {
+            if reply.is_error() {
+                assert!(reply.text().starts_with("OOM"), "{reply:?}");
+                return false;
+            }
+        }
+    }
+    true
+}
+
+/// Returns pieces of data without end: one huge queue, cached replies, and jobs in hashes.
+fn pieces() -> impl Iterator<Item = Vec<Command>> {
+    let mut kinds =
+        [("celery", 1000), ("api", 100), ("bullmq", 100)].map(|(name, items)| (data(name).items(1), items));
+    std::iter::repeat_with(move || {
+        kinds.iter_mut().flat_map(|(all, items)| all.take(*items).flatten()).collect()
+    })
+}
+
+/// Writes until the node refuses that, and checks that it holds three times its limit then. Returns the digest.
+fn fill(server: &Server) -> String {
+    let mut client = client_of(server);
+    assert!(!send(&mut client, pieces().flatten()));
+    let [used, plain, stored] = ["used_memory", "compressed_plain_bytes", "compressed_stored_bytes"]
+        .map(|field| memory(server, field));
+    assert!(used - stored + plain > 3 * LIMIT, "{used} bytes are used, of which {stored} stand for {plain}");
+    let digest = client.call(&["DEBUG", "DIGEST"]).text();
+    assert_holds(server, &digest);
+    digest
+}
+
+fn memory(server: &Server, field: &str) -> u64 {
+    count(&mut client_of(server), "memory", field)
+}
+
+/// Checks that a node has the data with this digest, and has never been far above its limit.
+#[track_caller]
+fn assert_holds(server: &Server, digest: &str) {
+    let mut client = client_of(server);
+    assert_eq!(client.call(&["DEBUG", "DIGEST"]).text(), digest);
+    assert_eq!(count(&mut client, "stats", "evicted_keys"), 0);
+    let peak = peak_resident_bytes(server.pid());
+    assert!(peak < LIMIT * 115 / 100 + 100 * MIB, "{} MiB", peak / MIB);
+}
+
+#[track_caller]
+fn await_memory(server: &Server, field: &str, is_reached: impl Fn(u64) -> bool) {
+    wait::until_ok(field, PATIENCE, || {
+        let now = memory(server, field);
+        is_reached(now).then_some(()).ok_or(format!("it is {now}"))
+    });
+}
+
+#[test]
+fn a_full_node_restarts_from_its_files_as_a_cache_without_losing_a_key() {
+    let server = node().with("appendonly", "yes").with("auto-aof-rewrite-percentage", "0").start();
+    let digest = fill(&server);
+    let mut server = server.stop().with("maxmemory-policy", "allkeys-lru").start_again();
+    assert_holds(&server, &digest);
+    for format in ["rdb", "native"] {
+        client_of(&server).call(&["CONFIG", "SET", "snapshot-format", format]).ok();
+        client_of(&server).call(&["SAVE"]).ok();
+        server = server.stop().with("appendonly", "no").start_again();
+        await_memory(&server, "used_memory", |used| used <= LIMIT);
+        assert_holds(&server, &digest);
+    }
+}
+
+#[test]
+fn a_full_node_fills_replicas_by_its_stream_and_by_a_snapshot() {
+    // The first replica may lag far behind.
+    let primary = node().with("client-output-buffer-limit", "replica 1gb 0 0").start();
+    let (early, late) = (node().start(), node().start());
+    follow(&mut client_of(&early), primary.port());
+    wait_in_sync(&mut client_of(&primary), &mut client_of(&early));
+    let mut client = client_of(&primary);
+    for piece in pieces() {
+        if !send(&mut client, piece.into_iter()) {
+            break;
+        }
+        client.call(&["WAIT", "1", "0"]);
+    }
+    follow(&mut client_of(&late), primary.port());
+    let digest = client.call(&["DEBUG", "DIGEST"]).text();
+    for replica in [&early, &late] {
+        wait_in_sync(&mut client, &mut client_of(replica));
+        assert_holds(replica, &digest);
+    }
+    assert_holds(&primary, &digest);
+}
+
+#[test]
+fn a_full_node_is_restored_and_mirrored_into_one_with_the_same_settings() {
+    let (source, dir) = (node().start(), TempDir::new("backup"));
+    let digest = fill(&source);
+    client_of(&source).call(&["SAVE"]).ok();
+    let file = dir.path().join("dump.rdb");
+    std::fs::rename(source.dir().join("dump.rdb"), &file).expect("the snapshot is there");
+    let restored = node().start();
+    tools::run_ok(&["restore", file.to_str().expect("a plain path"), "--to", &url(&restored)]);
+    assert_holds(&restored, &digest);
+
+    let mirrored = node().start();
+    let mut mirror = Mirror::between(&source, &mirrored, &[]);
+    mirror.deadline = PATIENCE;
+    mirror.following().finish();
+    assert_holds(&mirrored, &digest);
+}
+
+#[test]
+fn all_slots_of_a_full_node_move_to_one_with_the_same_settings() {
+    let (source, target) = (node().cluster().start(), node().cluster().start());
+    own_all_slots(&source);
+    let digest = fill(&source);
+    let (mut client, id) = (client_of(&source), my_id(&mut target.client()));
+    client.call(&["CLUSTER", "MEET", "127.0.0.1", &target.port().to_string()]).ok();
+    wait::until_ok("the move begins", PATIENCE, || {
+        let is_known = target.client().call(&["CLUSTER", "INFO"]).text().contains("cluster_state:ok");
+        let reply = is_known
+            .then(|| client.call(&["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "0", "16383", "NODE", &id]));
+        reply.as_ref().filter(|reply| !reply.is_error()).map(drop).ok_or(format!("{reply:?}"))
+    });
+    wait::until_ok("the move ends", PATIENCE, || {
+        let jobs = format!("{:?}", client.call(&["CLUSTER", "GETSLOTMIGRATIONS"]));
+        assert!(!jobs.contains("failed"), "{jobs}");
+        jobs.contains("success").then_some(()).ok_or(jobs)
+    });
+    assert_holds(&target, &digest);
+}
+
+#[test]
+fn neither_reads_nor_deletions_nor_the_end_of_compression_make_a_full_node_grow() {
+    let server = node().start();
+    let mut client = client_of(&server);
+    let keys: Vec<Vec<u8>> = data("hash-long").items(1).take(20_000).map(|item| item[0][1].clone()).collect();
+    assert!(send(&mut client, data("hash-long").items(1).take(keys.len()).flatten()));
+    assert!(!send(&mut client, pieces().flatten()));
+    let before = memory(&server, "used_memory");
+    let mut for_all = |line: &str| {
+        let command = |key: &Vec<u8>| {
+            line.split(' ').map(|word| if word == "@" { key.clone() } else { word.into() }).collect()
+        };
+        assert!(send(&mut client, keys.iter().map(command)), "{line}");
+        let now = memory(&server, "used_memory");
+        assert!(now < before + 2 * MIB, "{line}: from {before} to {now}");
+    };
+    (0..8).for_each(|_| for_all("HGETALL @"));
+    ["EXPIRE @ 100000", "HDEL @ price", "PERSIST @"].into_iter().for_each(&mut for_all);
+    client_of(&server)
+        .call(&["CONFIG", "SET", "value-compression", "no", "maxmemory-policy", "allkeys-lru"])
+        .ok();
+    ["HDEL @ stock", "HGETALL @"].into_iter().for_each(&mut for_all);
+    assert!(memory(&server, "compressed_plain_bytes") > 2 * LIMIT);
+}
+
+#[test]
+fn a_running_node_begins_and_ends_compression_and_forgets_its_dictionary() {
+    let server = Setup::subject(4).with("min-active-cores", "1").with("random-active-cores", "yes").start();
+    let mut client = client_of(&server);
+    for name in ["express", "documents", "hash-short", "sidekiq", "stream"] {
+        assert!(send(&mut client, data(name).commands(1, 4 << 20)));
+    }
+    let (digest, plain) = (client.call(&["DEBUG", "DIGEST"]).text(), memory(&server, "used_memory"));
+    client.call(&["SAVE"]).ok();
+    let report = tools::run_ok(&["check", server.dir().join("dump.rdb").to_str().expect("a plain path")]);
+
+    client.call(&["CONFIG", "SET", "value-compression", "yes"]).ok();
+    await_memory(&server, "used_memory", |used| used < plain * 6 / 10);
+    let keys = client.call(&["DBSIZE"]).integer() as u64;
+    await_memory(&server, "compressed_values", |values| values == keys);
+    assert_eq!(client.call(&["DEBUG", "DIGEST"]).text(), digest);
+    assert!(info(&mut client, "cpu", "used_cpu_compression").parse::<f64>().expect("seconds") > 0.0);
+    let line = report.lines().find(|line| line.contains("memory: about")).expect("an estimate");
+    let estimates = line.split(' ').filter_map(|word| word.parse::<f64>().ok());
+    for (estimate, used) in estimates.zip([plain, memory(&server, "used_memory")]) {
+        assert!((estimate - (used / MIB) as f64).abs() < 3.0, "{line}, but {used} bytes");
+    }
+
+    client.call(&["CONFIG", "SET", "value-compression", "no"]).ok();
+    await_memory(&server, "compressed_stored_bytes", |bytes| bytes == 0);
+    assert_eq!(client.call(&["DEBUG", "DIGEST"]).text(), digest);
+    client.call(&["CONFIG", "SET", "value-compression", "yes"]).ok();
+    await_memory(&server, "compression_dictionaries", |count| count > 0);
+    client.call(&["FLUSHALL"]).ok();
+    await_memory(&server, "compression_dictionaries", |count| count == 0);
+}
+
+#[test]
+fn list_compress_depth_works_by_itself() {
+    let server = Setup::subject(2).with("list-compress-depth", "1").start();
+    let mut client = client_of(&server);
+    let jobs: Vec<Command> = data("celery").commands(1, 8 << 20).collect();
+    assert!(send(&mut client, jobs.iter().cloned()));
+    let key = &jobs[0][1][..];
+    assert!(client.call(&[&b"MEMORY"[..], b"USAGE", key]).integer() < 3 << 20);
+    for job in jobs.iter().filter(|job| job[1] == key) {
+        assert_eq!(client.call(&[&b"RPOP"[..], key]).bytes(), job[2]);
+    }
+}
