@@ -4,7 +4,7 @@ mod shape;
 
 use crate::footprint::{self, Loaded};
 use crate::options::decimal;
-use crate::programs::{setting, Choice};
+use crate::programs::{setting, Choice, Side};
 use crate::rounds::geometric_mean;
 use crate::servers::setup;
 use crate::table::{cells, figure, head, thousands};
@@ -18,6 +18,10 @@ const SWEEP: &str = include_str!("shapes/sweep.txt");
 const WORST: usize = 20;
 /// The bound of the summary, unless the user chooses.
 const CLEARLY_MORE: f64 = 1.1;
+/// What a server may gain under any load, however little data stays: buffers, and pages that its allocator has begun.
+const FIXED_BYTES: f64 = 4e6;
+/// How much more data a shape gets if that may have decided.
+const REPEAT_TIMES: f64 = 4.0;
 /// The first version whose hash fields can expire.
 const FIELD_TTLS: (u32, u32) = (7, 4);
 
@@ -26,7 +30,8 @@ const FIELD_TTLS: (u32, u32) = (7, 4);
 /// A shape is named like hash/10x40/shrunk/ttl: the type, the elements of a key and their bytes, and then optionally what has happened
 /// to the keys and what expires. benches/src/measurements/memory/shapes/sweep.txt explains these words. Fresh servers get many keys of
 /// one shape. The ratio is the resident memory that Ringslot gains over that of the first other server, which is Valkey if that is
-/// installed. A shape that takes many commands gets down to half of --megabytes, so check a narrow result with more of them.
+/// installed. A shape that takes many commands gets down to half of --megabytes. One that is less than 4 MB above the bound is
+/// measured again with four times the data, and that result counts.
 #[derive(clap::Args)]
 pub struct Options {
     #[command(flatten)]
@@ -78,6 +83,31 @@ fn matches(name: &str, pattern: &str) -> bool {
     pattern.split('/').all(|wanted| name.split('/').any(|part| part == wanted))
 }
 
+/// Prints the table of some shapes. `keep` gets each shape, and the bytes that both servers have gained.
+fn measure(
+    shapes: Vec<Shape>,
+    sides: &[Side],
+    megabytes: f64,
+    wait: Duration,
+    mut keep: impl FnMut(Shape, [f64; 2]),
+) -> Outcome {
+    let names = cells(sides, |side| format!("{}, bytes/key", side.name));
+    println!("{}", head("shape", &format!("keys | {names} | {}, MB | ratio", sides[1].name)));
+    let setups: Vec<_> = sides.iter().map(|side| setup(&side.program, 0)).collect();
+    let load = |shape: Shape| (shape, Loaded::new(setups.iter(), shape.commands(shape.keys(megabytes))));
+    footprint::of_each(shapes.into_iter().map(load), megabytes, wait, |shape, gains| {
+        let (keys, ratio) = (shape.keys(megabytes) as f64, gains[0] / gains[1]);
+        let each = cells(gains, |bytes| figure(bytes / keys));
+        println!("| {shape} | {} | {each} | {:.0} | {ratio:.2} |", thousands(keys), gains[1] / 1e6);
+        keep(shape, [gains[0], gains[1]]);
+    })
+}
+
+/// Returns whether Ringslot's bytes are above the bound, but by so little that fixed costs can be the reason.
+fn is_narrowly_above(ours: f64, theirs: f64, bound: f64) -> bool {
+    (0.0..FIXED_BYTES).contains(&(ours - bound * theirs))
+}
+
 /// Prints the worst shapes. Fails if one is above `max`.
 fn summarize(mut ratios: Vec<(Shape, f64)>, max: Option<f64>) -> Outcome {
     ratios.sort_by(|a, b| b.1.total_cmp(&a.1));
@@ -112,20 +142,22 @@ pub fn run(options: Options) -> Outcome {
         println!("{} has no TTLs of fields, so their shapes are left out.\n", sides[1].name);
         shapes.retain(|shape| !shape.has_field_ttls());
     }
-    let names = cells(sides, |side| format!("{}, bytes/key", side.name));
-    println!("{}", head("shape", &format!("keys | {names} | {}, MB | ratio", sides[1].name)));
-    let setups: Vec<_> = sides.iter().map(|side| setup(&side.program, 0)).collect();
-    let load =
-        |shape: Shape| (shape, Loaded::new(setups.iter(), shape.commands(shape.keys(options.megabytes))));
-    let (mut ratios, wait) = (Vec::new(), Duration::from_secs(options.wait));
-    let measured =
-        footprint::of_each(shapes.into_iter().map(load), options.megabytes, wait, |shape, gains| {
-            let (keys, ratio) = (shape.keys(options.megabytes) as f64, gains[0] / gains[1]);
-            let each = cells(gains, |bytes| figure(bytes / keys));
-            println!("| {shape} | {} | {each} | {:.0} | {ratio:.2} |", thousands(keys), gains[1] / 1e6);
-            ratios.push((shape, ratio));
-        });
-    measured.and(summarize(ratios, options.max))
+    let (wait, bound) = (Duration::from_secs(options.wait), options.max.unwrap_or(CLEARLY_MORE));
+    let (mut ratios, mut narrow) = (Vec::new(), Vec::new());
+    let mut outcome = measure(shapes, sides, options.megabytes, wait, |shape, [ours, theirs]| {
+        match is_narrowly_above(ours, theirs, bound) {
+            true => narrow.push(shape),
+            false => ratios.push((shape, ours / theirs)),
+        }
+    });
+    if !narrow.is_empty() {
+        println!(
+            "\nFixed costs may have put these above {bound:.2}, so they get {REPEAT_TIMES} times the data.\n"
+        );
+        let keep = |shape, [ours, theirs]: [f64; 2]| ratios.push((shape, ours / theirs));
+        outcome = outcome.and(measure(narrow, sides, REPEAT_TIMES * options.megabytes, wait, keep));
+    }
+    outcome.and(summarize(ratios, options.max))
 }
 
 #[cfg(test)]
@@ -158,6 +190,11 @@ mod tests {
         for shape in parse(SWEEP.lines()).unwrap() {
             assert!(seen.insert(shape.to_string()), "{shape}");
         }
+    }
+
+    #[test]
+    fn only_a_small_excess_is_measured_again() {
+        assert_eq!([21e6, 24e6, 30e6].map(|ours| is_narrowly_above(ours, 20e6, 1.1)), [false, true, false]);
     }
 
     #[test]
