@@ -108,6 +108,11 @@ impl Place {
     pub fn is_taken(&self) -> bool {
         self.index.is_some()
     }
+
+    /// Returns the hash of the key.
+    pub(crate) fn hash(&self) -> u64 {
+        self.hash
+    }
 }
 
 impl Dict {
@@ -180,6 +185,14 @@ impl Dict {
         let places = &places[..count];
         places.iter().for_each(|&(address, _)| self.bucket(address).prefetch(&fetch));
         places.iter().for_each(|&(address, tag)| self.bucket(address).prefetch_entry(tag, &fetch));
+    }
+
+    /// Returns the entries whose keys have this hash.
+    pub(crate) fn with_hash(&self, hash: u64) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let bucket = self.bucket(self.address(hash));
+        let has_it =
+            move |index: &usize| bucket.tag(*index) == tag_of(hash) && self.hash_at(bucket, *index) == hash;
+        (0..bucket.count()).filter(has_it).map(|index| bucket.get(index, &self.longs))
     }
 
     /// Returns the value at a place.

@@ -15,6 +15,9 @@ const PAGED: usize = 16 << 10;
 const EXACT: usize = 64 << 10;
 const PAGE: usize = 4 << 10;
 
+/// A node at an end of a list or stream may have this part of its own bytes unused, and of those of its value.
+pub(crate) const SPARE_PART: usize = 32;
+
 /// The entries that a node of the standard B-tree has room for, and those that it keeps when they come in order.
 const NODE_ROOM: usize = 11;
 const NODE_KEPT: usize = 6;
@@ -37,6 +40,16 @@ pub const fn allocated(bytes: usize) -> usize {
 #[inline]
 pub fn of_vector<T>(vector: &Vec<T>) -> usize {
     allocated(vector.capacity() * size_of::<T>())
+}
+
+/// Returns the capacity for a node of a list or stream that has to hold `wanted` bytes. It gets a little more, so that an added byte
+/// costs moving few others. It is doubled if the value can afford so many `spare` bytes.
+#[inline]
+pub(crate) fn for_growth(wanted: usize, spare: usize) -> usize {
+    match wanted.next_power_of_two() {
+        doubled if doubled - wanted <= spare => doubled,
+        _ => allocated(wanted + wanted / SPARE_PART),
+    }
 }
 
 /// Returns the bytes that an `Arc<[u8]>` of this length takes.

@@ -45,12 +45,13 @@ pub use delivery::{Claim, Claimed, Delivered, Reclaimed};
 pub use ends::Ends;
 pub use group::{Consumer, ConsumerId, Deliveries, Delivery, Group, MOST_DELIVERIES, RELEASED};
 pub use id::{BoundError, NewId, StreamId};
+pub(crate) use id_map::IdMap;
 pub use node::{Entry, Fields};
 pub use producers::{Producer, Producers, Window};
 pub use range::Entries;
 pub use trim::{Trim, Trimmed, Trimming};
 
-use crate::footprint::{allocated, of_tree};
+use crate::footprint::{allocated, of_tree, SPARE_PART};
 use crate::gather::Gathering;
 use crate::stored::{NodeBytes, Recoding, Storage};
 use compression::{Compressor, Effort};
@@ -305,8 +306,9 @@ impl StreamLarge {
         now_ms: u64,
     ) -> Result<StreamId, AddError> {
         let id = self.counters.new_id(id, now_ms)?;
-        let size =
-            pairs.clone().fold(0usize, |sum, (field, value)| sum.saturating_add(field.len() + value.len()));
+        let (count, size) = pairs.clone().fold((0, 0usize), |(count, sum), (field, value)| {
+            (count + 1, sum.saturating_add(field.len() + value.len()))
+        });
         if size > MOST_BYTES {
             return Err(AddError::TooLarge);
         }
@@ -314,7 +316,11 @@ impl StreamLarge {
         match tail {
             Some(mut tail) => {
                 let master = *tail.key();
-                self.node_sizes.change(tail.get_mut(), |node| node.append(master, id, pairs));
+                let spare = self.node_sizes.heap / SPARE_PART;
+                self.node_sizes.change(tail.get_mut(), |node| {
+                    node.reserve(count, size, spare);
+                    node.append(master, id, pairs);
+                });
             }
             None => {
                 if let Some(mut full) = self.nodes.last_entry() {

@@ -128,11 +128,10 @@ fn a_full_node_fills_replicas_by_its_stream_and_by_a_snapshot() {
 fn a_full_node_is_restored_and_mirrored_into_one_with_the_same_settings() {
     let (source, dir) = (node().start(), TempDir::new("backup"));
     let digest = fill(&source);
-    client_of(&source).call(&["SAVE"]).ok();
-    let file = dir.path().join("dump.rdb");
-    std::fs::rename(source.dir().join("dump.rdb"), &file).expect("the snapshot is there");
-    let restored = node().start();
-    tools::run_ok(&["restore", file.to_str().expect("a plain path"), "--to", &url(&restored)]);
+    let (backup, restored) = (dir.path().join("backup"), node().start());
+    let backup = backup.to_str().expect("a plain path");
+    tools::run_ok(&["backup", "--from", &url(&source), "--to", backup]);
+    tools::run_ok(&["restore", "--from", backup, "--to", &url(&restored)]);
     assert_holds(&restored, &digest);
 
     let mirrored = node().start();

@@ -240,8 +240,7 @@ impl Hash {
                 }
                 Hash::Large(large) => {
                     let expiries = large.expiries.as_ref().expect("a field expires");
-                    let (_, field) = expiries.first_field().expect("a field expires");
-                    let field = field.to_vec();
+                    let field = expiries.first_field().expect("a field expires").to_vec();
                     f(&field);
                     large.remove(&field, now_ms);
                 }

@@ -1,28 +1,29 @@
 //! The expiries of a large hash: the expiry of each field, and the fields in the order of their expiries.
 //!
-//! Both contain the name of the field once more. A hash in which no field expires has neither, and reads look at
-//! expiries only if a field has expired. So expiry costs nothing where it is not used.
+//! The order names a field by its hash, so the name is stored only once more. A hash in which no field expires has neither, and
+//! reads look at expiries only if a field has expired. So expiry costs nothing where it is not used.
 
 use crate::dict::{keyed_hash, Dict};
-use crate::footprint::{allocated, of_tree};
+use crate::footprint::allocated;
 use crate::gather::Gathering;
-use std::collections::BTreeSet;
+use crate::stream::{IdMap, StreamId};
 use std::mem;
+
+/// The bytes of an expiry: see [`super::LATEST_EXPIRY`].
+const TIME: usize = 6;
 
 /// The expiries of a large hash.
 #[derive(Clone, Debug)]
 pub struct Expiries {
     times: Dict,
-    order: BTreeSet<(u64, Box<[u8]>)>,
-    /// The bytes of the names in `order`.
-    names: usize,
+    /// Each expiry with the hash of its field in `times`. Fields that agree in both share an entry.
+    order: IdMap<()>,
 }
 
 impl Expiries {
     pub(super) fn new(seed: u64) -> Expiries {
         // The entries of this dict are some of those of the hash, so the seeds should differ.
-        let seed = keyed_hash(seed, b"expiries");
-        Expiries { times: Dict::new(seed), order: BTreeSet::new(), names: 0 }
+        Expiries { times: Dict::new(keyed_hash(seed, b"expiries")), order: IdMap::default() }
     }
 
     /// Returns the expiry of a field.
@@ -32,55 +33,62 @@ impl Expiries {
 
     /// Returns the earliest expiry.
     pub(super) fn first(&self) -> Option<u64> {
-        self.order.first().map(|(at, _)| *at)
+        self.order.first().map(|id| id.ms)
     }
 
-    /// Returns the field that expires first, and its expiry.
-    pub(super) fn first_field(&self) -> Option<(u64, &[u8])> {
-        self.order.first().map(|(at, field)| (*at, &**field))
+    /// Returns the field that expires first.
+    pub(super) fn first_field(&self) -> Option<&[u8]> {
+        self.field_of(self.order.first()?)
+    }
+
+    fn field_of(&self, id: StreamId) -> Option<&[u8]> {
+        self.times.with_hash(id.seq).find(|(_, time)| time_of(time) == id.ms).map(|(field, _)| field)
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.order.is_empty()
+        self.times.is_empty()
     }
 
     pub(super) fn set(&mut self, field: &[u8], at_ms: u64) {
+        let at_ms = at_ms.min(super::LATEST_EXPIRY);
         self.remove(field);
-        self.times.insert(field, &at_ms.to_le_bytes());
-        self.order.insert((at_ms, field.into()));
-        self.names += allocated(field.len());
+        let place = self.times.find(field);
+        self.times.insert_at(place, field, &at_ms.to_le_bytes()[..TIME]);
+        self.order.insert(StreamId::new(at_ms, place.hash()), ());
     }
 
-    /// Removes the expiry of a field. Returns false if it has none.
-    pub(super) fn remove(&mut self, field: &[u8]) -> bool {
-        let Some(at) = self.get(field) else { return false };
-        self.times.remove(field);
-        self.order.remove(&(at, field.into()));
-        self.names -= allocated(field.len());
-        true
+    /// Removes the expiry of a field, if it has one.
+    pub(super) fn remove(&mut self, field: &[u8]) {
+        let place = self.times.find(field);
+        let Some(id) = self.times.value_at(place).map(|time| StreamId::new(time_of(time), place.hash()))
+        else {
+            return;
+        };
+        self.times.remove_at(place);
+        if self.field_of(id).is_none() {
+            self.order.remove(id);
+        }
     }
 
     /// Returns the bytes of heap in use, the struct included.
     pub(super) fn memory(&self) -> usize {
-        let elements = of_tree::<(u64, Box<[u8]>), ()>(self.order.len());
-        allocated(mem::size_of::<Expiries>()) + self.times.memory() + elements + self.names
+        allocated(mem::size_of::<Expiries>()) + self.times.memory() + self.order.memory()
     }
 
     pub(super) fn gather(&mut self, gathering: &mut Gathering) {
-        self.times.gather(gathering);
+        gathering.parts(2, |part, gathering| match part {
+            0 => self.times.gather(gathering),
+            _ => self.order.gather(gathering),
+        });
     }
 
     pub(super) fn dismantle(&mut self, steps: usize) -> bool {
-        for left in (0..steps).rev() {
-            match self.order.pop_first() {
-                Some((_, field)) => self.names -= allocated(field.len()),
-                None => return self.times.dismantle(left),
-            }
-        }
-        false
+        self.order.dismantle(steps) && self.times.dismantle(steps)
     }
 }
 
 fn time_of(bytes: &[u8]) -> u64 {
-    u64::from_le_bytes(bytes.try_into().expect("a time has eight bytes"))
+    let mut all = [0; 8];
+    all[..TIME].copy_from_slice(bytes);
+    u64::from_le_bytes(all)
 }

@@ -15,7 +15,7 @@
 //! quicklist becomes a listpack at the same moment.
 
 use super::{Contents, End, Limits};
-use crate::footprint::{allocated, of_vector};
+use crate::footprint::{allocated, for_growth, of_vector, SPARE_PART};
 use crate::gather::Gathering;
 use crate::listpack::{self, Encoded, Item, Listpack, Pos};
 use crate::stored::{Recoding, Storage};
@@ -25,8 +25,6 @@ use compression::{Compressor, Savings};
 const ELEMENT_ESTIMATE: usize = 8;
 /// The greatest number of bytes before a listpack.
 const MOST_ROOM: usize = u16::MAX as usize;
-/// A node that has to grow gets at least this part of its length more, so that a pushed byte costs moving few others.
-const GROWTH: usize = 32;
 
 /// A node: some neighbouring elements.
 #[derive(Clone, Debug)]
@@ -280,11 +278,9 @@ impl Node {
     #[cold]
     fn make_room(&mut self, needed: usize, at: End, spare: usize) {
         let wanted = self.len() + needed;
-        let (least, doubled) = (wanted + wanted / GROWTH, wanted.next_power_of_two());
         let capacity = match self.bytes.capacity() {
-            capacity if capacity >= least => capacity,
-            _ if doubled - wanted <= spare => doubled,
-            _ => allocated(least),
+            capacity if capacity >= wanted + wanted / SPARE_PART => capacity,
+            capacity => for_growth(wanted, spare).max(capacity),
         };
         if at == End::Back {
             self.close_room();

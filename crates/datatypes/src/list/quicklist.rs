@@ -17,14 +17,11 @@
 use super::node::Node;
 use super::tree::Tree;
 use super::{equal_places, End, Limits};
-use crate::footprint::allocated;
+use crate::footprint::{allocated, SPARE_PART};
 use crate::gather::Gathering;
 use crate::listpack::{Item, Listpack, Pos};
 use crate::stored::{NodeBytes, Nodes, Recoding, Storage};
 use compression::{Compressor, Savings};
-
-/// Each end of a list may have this part of the list's memory unused, which saves reallocations.
-const SPARE: usize = 32;
 
 /// The contents of a node, for code that writes them out.
 #[derive(Clone, Copy, Debug)]
@@ -148,7 +145,7 @@ impl Quicklist {
     /// Adds an element at an end.
     #[inline]
     pub fn push(&mut self, value: &[u8], at: End, limits: &Limits) {
-        let spare = self.tree.heap() / SPARE;
+        let spare = self.tree.heap() / SPARE_PART;
         let pushed = self.tree.nodes() > 0
             && self.tree.update_end(at, |node| {
                 let allowed = node.allows(value, limits);
@@ -170,7 +167,7 @@ impl Quicklist {
         if self.is_empty() {
             return None;
         }
-        let spare = self.tree.heap() / SPARE;
+        let spare = self.tree.heap() / SPARE_PART;
         let (result, was_last) = self.tree.update_end(from, |node| {
             let result = read(node.end(from));
             let is_last = node.count() == 1;

@@ -1,4 +1,4 @@
-//! A map ordered by id, for lists of pending entries. It is compact if ids are added in order.
+//! A map ordered by id, for lists of pending entries and the expiries of a hash. It is compact if ids are added in order.
 //!
 //! ```text
 //!     chunks   1-0 -> [(1-0, v) (1-1, v) .. 64 of them]   7-3 -> [(7-4, v) ..]   9-0 -> ...
@@ -13,6 +13,7 @@
 
 use super::id::StreamId;
 use crate::footprint::{of_tree, of_vector};
+use crate::gather::Gathering;
 use std::collections::btree_map::{self, BTreeMap};
 
 /// The greatest number of pairs in a chunk: 2.5 KB of the group's pending entries.
@@ -161,6 +162,17 @@ impl<V> IdMap<V> {
         self.len = len;
         self.heap = heap;
         self.free_empty_tree();
+    }
+
+    /// Moves the chunks that lie in sparse pages.
+    pub fn gather(&mut self, gathering: &mut Gathering) {
+        let chunks = &mut self.chunks;
+        gathering.numbered(
+            move |from| {
+                chunks.range_mut(StreamId::from_number(from)..).map(|(id, chunk)| (id.to_number(), chunk))
+            },
+            |chunk, gathering| gathering.block(chunk),
+        );
     }
 
     /// Frees about `steps` chunks. Returns whether nothing is left.

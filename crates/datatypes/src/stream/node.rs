@@ -22,7 +22,7 @@
 //! Not here: which node an entry is added to, and when a node is removed as a whole (`stream.rs`, `trim.rs`).
 
 use super::id::StreamId;
-use crate::footprint::of_vector;
+use crate::footprint::{for_growth, of_vector};
 use crate::gather::Gathering;
 use crate::listpack::{self, Item, Iter, Listpack, Pos};
 use crate::stored::{NodeBytes, Recoding, Storage};
@@ -56,12 +56,23 @@ impl Node {
         listpack::push_back_int(&mut bytes, 0);
         let mut node = Node { bytes, live: 1, deleted: 0, storage: Storage::Plain };
         node.write_entry((0, 0), pairs, count, true);
+        node.close();
         node
     }
 
     /// Moves the block if it lies in a sparse page.
     pub(super) fn gather(&mut self, gathering: &mut Gathering) {
         gathering.block(&mut self.bytes)
+    }
+
+    /// Makes room for an entry of so many `pairs`, which have `size` bytes. The stream can afford so many `spare` bytes.
+    #[inline]
+    pub(super) fn reserve(&mut self, pairs: usize, size: usize, spare: usize) {
+        // An element takes four further bytes if it is short, and ten at most. So do the numbers of the entry.
+        let wanted = self.bytes.len() + size + pairs * if size < 4096 { 8 } else { 20 } + 32;
+        if wanted > self.bytes.capacity() {
+            self.bytes.reserve_exact(for_growth(wanted, spare) - self.bytes.len());
+        }
     }
 
     /// Adds an entry behind the others.
