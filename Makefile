@@ -208,7 +208,7 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 	deploy/pgo.sh
 
 # These targets test the server that `test-build` has built, unless RINGSLOT_BIN names another.
-check test test-random test-programs test-epoll test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
+check test test-random test-programs test-epoll test-compressed test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test-build
@@ -260,6 +260,12 @@ test-programs: $(if $(CRATE),,$(if $(filter console operations,$(or $(SUITE),con
 test-epoll: reference python node namespaces test-build ## Run the suites of clients, clusters and resources with epoll, where io_uring is refused
 	@export RINGSLOT_TEST_ENGINE=epoll
 	scripts/run-tests.sh --workspace --test suites -- --include-ignored --skip peers:: $(addsuffix ::,$(EPOLL_SUITES))
+
+.PHONY: test-compressed
+test-compressed: reference test-build ## Run the tests of commands and the comparisons with Redis while every value is compressed [ENGINE]
+	@export RINGSLOT_TEST_COMPRESSED=yes
+	RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh -p ringslot-commands --tests --
+	scripts/run-tests.sh --workspace --test suites -- --include-ignored $(ELSEWHERE) --skip peers:: commands::
 
 .PHONY: test-peers
 test-peers: reference peers python node browser namespaces test-build ## Run only the tests with Valkey, newer versions of Redis, and helm

@@ -349,7 +349,7 @@ impl Round {
         chosen.into_iter().for_each(|(page, class)| arena.slab.evacuate(page, class));
         self.next = NextStep::ChoosePages(from + CHUNKS);
         if from + CHUNKS >= arena.slab.chunks() {
-            self.heap = arena.sparse_heap_chunks();
+            self.heap = arena.sparse_heap_chunks(self.is_thorough);
             self.next = NextStep::ChooseHeapChunks;
         }
     }

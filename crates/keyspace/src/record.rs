@@ -652,6 +652,7 @@ impl Record {
 
     /// Makes a string [`Form::Raw`].
     pub(crate) fn make_raw(self) {
+        assert!(self.value_type() == ValueType::String, "only a string is raw");
         // SAFETY: the head of a live record.
         unsafe { self.0.as_ptr().write(self.head() & !(3 << FORM) | form_bits(Form::Raw)) };
     }

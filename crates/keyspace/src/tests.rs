@@ -380,7 +380,8 @@ fn large_records_leave_sparse_pages() {
     keys.gather_large(|_| true);
     assert_eq!(moved(&mut keys), 0, "a round that gains nothing is not repeated at once");
     keys.gather_large(|_| true);
-    assert!((55..60).contains(&moved(&mut keys)), "all but the smallest are moved");
+    let buffers = (0..60).filter(|&n| value(n).len() > crate::value::INLINE_MAX).count();
+    assert_eq!(moved(&mut keys), buffers as u64, "the others lie in the arena");
     assert_eq!(keys.memory().used, before);
     for n in 0..60 {
         let key = format!("k{n}");

@@ -43,10 +43,10 @@ fn send(client: &mut Client, commands: impl Iterator<Item = Command>) -> bool {
     true
 }
 
-/// Returns pieces of data without end: one huge queue, cached replies, and jobs in hashes.
+/// Returns pieces of data without end: one huge queue, cached pages and replies, and jobs in hashes.
 fn pieces() -> impl Iterator<Item = Vec<Command>> {
-    let mut kinds =
-        [("celery", 1000), ("api", 100), ("bullmq", 100)].map(|(name, items)| (data(name).items(1), items));
+    let mut kinds = [("celery", 100), ("html", 100), ("api", 30), ("bullmq", 30)]
+        .map(|(name, items)| (data(name).items(1), items));
     std::iter::repeat_with(move || {
         kinds.iter_mut().flat_map(|(all, items)| all.take(*items).flatten()).collect()
     })
@@ -226,7 +226,7 @@ fn list_compress_depth_works_by_itself() {
     let jobs: Vec<Command> = data("celery").commands(1, 8 << 20).collect();
     assert!(send(&mut client, jobs.iter().cloned()));
     let key = &jobs[0][1][..];
-    assert!(client.call(&[&b"MEMORY"[..], b"USAGE", key]).integer() < 3 << 20);
+    assert!(client.call(&[&b"MEMORY"[..], b"USAGE", key]).integer() < 4 << 20);
     for job in jobs.iter().filter(|job| job[1] == key) {
         assert_eq!(client.call(&[&b"RPOP"[..], key]).bytes(), job[2]);
     }

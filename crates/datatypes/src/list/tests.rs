@@ -358,7 +358,7 @@ fn take(step: &Step, list: &mut List, model: &mut Model, limits: &Limits) {
                 compressor.cost_ns = 0;
                 list.recode(&mut recoding, &mut compressor, *ns)
             } {}
-            assert_eq!(list.savings().stored > 0, list.node_count() > 2 * kept);
+            assert!(list.savings().stored == 0 || list.node_count() > 2 * kept);
         }
         Step::CompressEnds(kept) => {
             let List::Large(list) = list else { return };

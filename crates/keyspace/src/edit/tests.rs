@@ -49,7 +49,7 @@ fn a_collection_that_shrinks_vacates_what_it_frees() {
 /// expiries.
 #[test]
 fn lists_agree_with_plain_ones() {
-    let mut state = 7;
+    let (mut state, mut was_large) = (7, false);
     let (mut keys, mut other) = two_cores(keyspace().setup());
     let mut model = BTreeMap::<String, (VecDeque<Vec<u8>>, Option<u64>)>::new();
     let slots: BTreeSet<_> = (0..12).map(|n| slot::slot_of(format!("k{n}").as_bytes())).collect();
@@ -128,8 +128,9 @@ fn lists_agree_with_plain_ones() {
             assert!(elements(list).iter().eq(expected));
         }
         assert_eq!(keys.len(0), model.len());
+        was_large |= keys.memory().large + other.memory().large > 0;
     }
-    assert!(keys.memory().large + other.memory().large > 0, "some list is large");
+    assert!(was_large, "some list was large");
     let chains: Vec<_> = keys.dismantle().into_iter().chain(other.dismantle()).collect();
     for chain in chains {
         if chain.owner() == 0 { &mut keys } else { &mut other }.give_back(chain);
@@ -280,7 +281,7 @@ fn with_large_list() -> (Keyspace, crate::Key<'static>) {
 }
 
 #[test]
-#[should_panic(expected = "has_buffer")]
+#[should_panic(expected = "only a string")]
 fn a_large_collection_is_not_taken_for_a_string() {
     let (mut keys, key) = with_large_list();
     view(&mut keys).open(&key).make_raw();

@@ -47,8 +47,10 @@ impl Arena {
     }
 
     /// Returns the numbers of the heaps' chunks that are worth evacuating.
-    pub fn sparse_heap_chunks(&self) -> Vec<usize> {
-        let of = |at: usize| self.heaps[at].sparse_chunks().into_iter().map(move |index| 2 * index + at);
+    pub fn sparse_heap_chunks(&self, is_thorough: bool) -> Vec<usize> {
+        let of = |at: usize| {
+            self.heaps[at].sparse_chunks(is_thorough).into_iter().map(move |index| 2 * index + at)
+        };
         of(0).chain(of(1)).collect()
     }
 
@@ -81,7 +83,7 @@ impl Arena {
             self.slab.trim(self.trim_at, is_thorough);
         } else if self.trim_at - self.slab.chunks() < self.heap_chunks() {
             let (heap, index) = self.heap_chunk(self.trim_at - self.slab.chunks());
-            heap.trim(index);
+            heap.trim(index, is_thorough);
         } else {
             self.trim_at = 0;
             return None;

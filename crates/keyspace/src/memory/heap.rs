@@ -15,7 +15,7 @@
 #![allow(unsafe_code)]
 
 use super::take_chunk;
-use crate::chunk::{Chunk, CHUNK};
+use crate::chunk::{give_pages_back, keep_small, system_page, Chunk, CHUNK};
 use std::ptr::{null_mut, NonNull};
 
 /// Bytes of a granule of the tables' heap. A granule is the unit of block sizes.
@@ -340,20 +340,31 @@ impl Heap {
         }
     }
 
-    /// Gives a chunk without used blocks back to the system.
-    pub(super) fn trim(&mut self, index: usize) {
+    /// Gives a chunk without used blocks back to the system, and the free end of another one if it `is_thorough`.
+    pub(super) fn trim(&mut self, index: usize, is_thorough: bool) {
         let granule = self.holds.granule();
         let Some(&Some(base)) = self.chunks.get(index) else { return };
-        // SAFETY: the chunk is ours; its head is in its first granule and its first block follows.
+        // SAFETY: the chunk is ours; its head is in its first granule and its blocks follow. Of a free block only the front is read.
         unsafe {
-            let head = head_of(base.as_ptr());
-            if (*head).live > 0 || (*head).evacuating {
+            let (head, first) = (head_of(base.as_ptr()), base.as_ptr().add(granule).cast::<Block>());
+            if (*head).live == 0 && !(*head).evacuating {
+                self.resident -= (*head).reached;
+                self.unbin(first);
+                self.chunks[index] = None;
+                return drop(Chunk::from_base(base));
+            }
+            // Only a chunk that has a sixteenth free is worth the walk over its blocks.
+            if !is_thorough || (*head).live as usize * granule + CHUNK / 16 > (*head).reached {
                 return;
             }
-            self.resident -= (*head).reached;
-            self.unbin(base.as_ptr().add(granule).cast());
-            self.chunks[index] = None;
-            drop(Chunk::from_base(base));
+            let last = std::iter::successors(Some(first), |&block| next_block(block, granule)).last();
+            let Some(last) = last.filter(|&last| !(*last).used) else { return };
+            let end = last.addr() % CHUNK + granule;
+            if end + system_page() <= (*head).reached {
+                keep_small(base);
+                give_pages_back(base.add(end), CHUNK - end);
+                self.resident -= std::mem::replace(&mut (*head).reached, end) - end;
+            }
         }
     }
 
@@ -367,8 +378,9 @@ impl Heap {
         self.chunks.len()
     }
 
-    /// Returns the sparsest chunks: as many as the other chunks have room for. A small heap that is half empty moves to new chunks.
-    pub(crate) fn sparse_chunks(&self) -> Vec<usize> {
+    /// Returns the sparsest chunks: as many as the other chunks have room for, and a new one if the round `is_thorough`. A small heap
+    /// that is half empty moves to new chunks.
+    pub(crate) fn sparse_chunks(&self, is_thorough: bool) -> Vec<usize> {
         let granule = self.holds.granule();
         if self.used < self.small && self.resident > 2 * self.used as usize {
             return (0..self.chunks.len()).collect();
@@ -382,12 +394,13 @@ impl Heap {
         chunks.sort_unstable();
         // Not every free piece is large enough to be of use: count on nine tenths of them.
         let room = |live: usize| (CHUNK / granule - live) * 9 / 10;
-        let mut free: usize = chunks.iter().map(|(live, _)| room(*live)).sum();
+        let (of_new, fullest) = if is_thorough { (room(0), 7) } else { (0, 6) };
+        let mut free = of_new + chunks.iter().map(|(live, _)| room(*live)).sum::<usize>();
         let mut moved = 0;
         let fits = |&(live, _): &(usize, usize)| {
             free -= room(live);
             moved += live;
-            moved <= free && live <= CHUNK / granule * 3 / 4
+            moved <= free && live <= CHUNK / granule * fullest / 8
         };
         chunks.into_iter().take_while(fits).map(|(_, index)| index).collect()
     }
@@ -487,5 +500,23 @@ mod tests {
             }
         }
         while memory.arena(0).trim_step(false).is_some() {}
+    }
+
+    #[test]
+    #[cfg_attr(miri, ignore = "it fills a megabyte")]
+    fn a_thorough_trim_gives_the_free_end_of_a_chunk_back() {
+        let mut heap = Heap::new(0, Holds::Records, 0);
+        let blocks: Vec<NonNull<u8>> = (0..1000).map(|_| heap.alloc(32, &mut None)).collect();
+        // SAFETY: the blocks have 1,024 bytes, and each is freed once.
+        unsafe {
+            blocks[99].add(FRONT).write_bytes(7, 1024 - FRONT);
+            blocks[100..].iter().for_each(|&block| _ = heap.free(block));
+            heap.trim(0, false);
+            assert!(heap.resident() > 1000 * 1024);
+            heap.trim(0, true);
+            assert!(heap.resident() < 101 * 1024);
+            assert_eq!(blocks[99].add(1023).read(), 7);
+        }
+        assert!(blocks[100..].iter().all(|&block| heap.alloc(32, &mut None) == block));
     }
 }

@@ -528,16 +528,7 @@ mod tests {
                 }
             }
         }
-        let sum: usize = live
-            .iter()
-            .map(|(_, size, _)| {
-                if *size <= MAX_SLAB {
-                    size.div_ceil(8) * 8
-                } else {
-                    datatypes::footprint::allocated(*size)
-                }
-            })
-            .sum();
+        let sum: usize = live.iter().map(|(_, size, _)| crate::memory::block_of(*size)).sum();
         assert_eq!(memory.usage().used as usize, sum);
         for (block, size, _) in live {
             // SAFETY: as above.

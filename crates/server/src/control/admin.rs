@@ -801,9 +801,12 @@ impl Admin {
 
 /// Makes a dictionary for compression, and gives the memory of that work back to the system.
 async fn train(cx: Ctx, training: keyspace::Training) {
+    // Otherwise the system's allocator would keep the samples' megabytes for each thread that has had them.
+    runtime::memory::note_short(true);
     if let Err(panic) = cx.spawn_blocking(move || training.run()).await {
         tracing::warn!("No dictionary for compression could be made: {panic}");
     }
+    runtime::memory::note_short(false);
     runtime::memory::give_back_all();
 }
 
