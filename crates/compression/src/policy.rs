@@ -68,6 +68,11 @@ impl Room {
         }
     }
 
+    /// Returns by how many bytes such a node can grow before its room is tight.
+    pub fn slack(used: i64, limit: i64) -> i64 {
+        (limit - limit / 8 - used).max(0)
+    }
+
     /// Rule 4: returns whether hot values may become plain.
     pub fn lets_values_grow(self) -> bool {
         matches!(self, Room::Ample | Room::Evicting)

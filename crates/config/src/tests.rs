@@ -91,7 +91,7 @@ fn names_and_defaults_are_those_of_redis() {
                        cluster-replicas-vote auto\ncluster-witness no\ncluster-fast-failover yes\nplain-port 0\ntls-plain-port 0\n\
                        admin-show-values no\ncluster-replace-lost-shards no\ncluster-spread yes\ncluster-stale-failover yes\n\
                        config-cluster no\nmin-active-cores 1\nshutdown-keeps-last-copy no\n\
-                       sync-commit no\nsync-commit-lease -1\nmin-sync-replicas 0\n\
+                       sync-commit no\nsync-commit-lease -1\nmin-sync-replicas 0\nvalue-compression no\n\
                        bf-error-rate 0.01\nbf-expansion-factor 2\nbf-initial-size 100\n\
                        bf.bloom-capacity 100\nbf.bloom-expansion 2\nbf.bloom-fp-rate 0.01\n\
                        cf-bucket-size 2\ncf-expansion-factor 1\ncf-initial-size 1024\n\

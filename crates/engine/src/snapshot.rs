@@ -350,6 +350,7 @@ impl SnapshotWork<'_> {
                         .for_each(|entry| output.write(db, entry, false));
                 }
             }
+            self.keyspace.forget_plain_copies();
         });
         self.send_written();
     }

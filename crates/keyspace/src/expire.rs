@@ -47,6 +47,8 @@ const FIELDS_AT_LEAST: usize = 16;
 /// The removal of a field counts for so many steps: it takes a microsecond, and a look at a record takes a part of
 /// that.
 const FIELD_STEPS: usize = 8;
+/// To decompress so many bytes of a hash, and to compress them again, counts for a step.
+const RECODED_IN_A_STEP: usize = 24;
 
 /// How far the walk is in a table.
 #[derive(Clone, Copy, Debug)]
@@ -199,8 +201,12 @@ impl ExpiryWalk {
                 None => progress.lasting += 1,
             }
         });
-        let mut left_over = false;
+        let (mut left_over, mut recoding) = (false, 0);
         for (hash, record) in due {
+            if recoding > budget {
+                left_over = true;
+                break;
+            }
             let place = Place { slot, hash };
             if record.expiry().is_some_and(|expiry| expiry < now_ms) {
                 f(self.db, slot, Gone::Key(record.key()));
@@ -217,6 +223,7 @@ impl ExpiryWalk {
             }
             let most = (budget.saturating_sub(progress.steps) / FIELD_STEPS).max(FIELDS_AT_LEAST);
             let key = record.key().to_vec();
+            recoding += record.header().map_or(0, |header| header.len / RECODED_IN_A_STEP);
             let (removed, next_due) = if record.value_type() == ValueType::Stream {
                 expire_messages(keys, self.db, Key { bytes: &key, place }, record, now_ms, most)
             } else {
@@ -224,6 +231,8 @@ impl ExpiryWalk {
                 f(self.db, slot, Gone::Fields { key: &key, fields: &fields });
                 (fields.len(), next_due)
             };
+            // This moves no record but that of this key.
+            keys.compress_all_written();
             progress.steps += removed * FIELD_STEPS;
             progress.changed += removed;
             match next_due {
@@ -232,6 +241,7 @@ impl ExpiryWalk {
                 None => {}
             }
         }
+        progress.steps += recoding;
         let prefix = if left_over { prefix } else { next };
         let has_more = keys.table_mut(self.db, slot).is_some_and(|table| table.volatile > 0);
         if has_more && prefix >> crate::cursor::PREFIX_BITS == 0 {

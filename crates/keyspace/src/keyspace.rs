@@ -848,6 +848,7 @@ impl Keyspace {
         home: impl Fn(Slot) -> bool,
         f: impl FnMut(u16, Slot, Gone<'_>),
     ) -> Progress {
+        self.compress_all_written();
         let mut walk = std::mem::take(&mut self.expiry_walk);
         let progress = walk.step(self, now_ms, budget, home, f);
         self.expiry_walk = walk;

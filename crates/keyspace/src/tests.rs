@@ -372,7 +372,7 @@ fn large_records_leave_sparse_pages() {
     let before = keys.memory().used;
     let moved = |keys: &mut Keyspace| {
         while !keys.defragment(10_000, |_| true).done {}
-        keys.stats().moves.moved_keys
+        keys.stats().moves.moved
     };
     assert_eq!(moved(&mut keys), 0, "nobody has asked");
     keys.gather_large(|_| false);

@@ -176,6 +176,7 @@ impl<'k> View<'k> {
     /// there, but counts no hit or miss.
     #[inline(always)]
     pub fn open<'a>(&'a mut self, key: &Key<'a>) -> Spot<'a> {
+        self.keyspace.compress_within_command();
         let record = self.live(key);
         if let Some(record) = record {
             self.touch(record);

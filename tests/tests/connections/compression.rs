@@ -1,10 +1,11 @@
 //! Tests `value-compression` with realistic data: what fits once fits again, and no client can tell.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::mirror::{url, Mirror};
+use ringslot_tests::mirror::Mirror;
 use ringslot_tests::nodes::{my_id, own_all_slots};
 use ringslot_tests::process::peak_resident_bytes;
 use ringslot_tests::replicas::{count, follow, info, wait_in_sync};
+use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::{tools, wait};
 use std::time::Duration;
@@ -72,8 +73,9 @@ fn memory(server: &Server, field: &str) -> u64 {
 #[track_caller]
 fn assert_holds(server: &Server, digest: &str) {
     let mut client = client_of(server);
+    let evicted = count(&mut client, "stats", "evicted_keys");
+    assert_eq!(evicted, 0, "{}", client.call(&["INFO", "memory"]).text());
     assert_eq!(client.call(&["DEBUG", "DIGEST"]).text(), digest);
-    assert_eq!(count(&mut client, "stats", "evicted_keys"), 0);
     let peak = peak_resident_bytes(server.pid());
     assert!(peak < LIMIT * 115 / 100 + 100 * MIB, "{} MiB", peak / MIB);
 }
@@ -129,9 +131,10 @@ fn a_full_node_is_restored_and_mirrored_into_one_with_the_same_settings() {
     let (source, dir) = (node().start(), TempDir::new("backup"));
     let digest = fill(&source);
     let (backup, restored) = (dir.path().join("backup"), node().start());
-    let backup = backup.to_str().expect("a plain path");
-    tools::run_ok(&["backup", "--from", &url(&source), "--to", backup]);
-    tools::run_ok(&["restore", "--from", backup, "--to", &url(&restored)]);
+    let (backup, address) =
+        (backup.to_str().expect("a plain path"), |server: &Server| format!("127.0.0.1:{}", server.port()));
+    tools::run_ok(&["backup", "--from", &address(&source), "--to", backup]);
+    tools::run_ok(&["restore", "--from", backup, "--to", &address(&restored)]);
     assert_holds(&restored, &digest);
 
     let mirrored = node().start();
@@ -155,9 +158,10 @@ fn all_slots_of_a_full_node_move_to_one_with_the_same_settings() {
         reply.as_ref().filter(|reply| !reply.is_error()).map(drop).ok_or(format!("{reply:?}"))
     });
     wait::until_ok("the move ends", PATIENCE, || {
-        let jobs = format!("{:?}", client.call(&["CLUSTER", "GETSLOTMIGRATIONS"]));
-        assert!(!jobs.contains("failed"), "{jobs}");
-        jobs.contains("success").then_some(()).ok_or(jobs)
+        let jobs = client.call(&["CLUSTER", "GETSLOTMIGRATIONS"]);
+        let has = |word: &str| jobs.items()[0].items().contains(&Value::Bulk(word.into()));
+        assert!(!has("failed"), "{jobs:?}");
+        has("success").then_some(()).ok_or("it goes on".to_string())
     });
     assert_holds(&target, &digest);
 }

@@ -17,7 +17,10 @@ const SHAPES: [(&str, &str); 14] = [
     ("a trimmed list", "for i = 1, 40 do c('RPUSH', k, x(1100)) end c('LTRIM', k, 2, 18)"),
     ("a set of long members", "for i = 1, 20 do c('SADD', k, i .. x(1030)) end"),
     ("a sorted set", "for i = 1, 500 do c('ZADD', k, i, i .. x(110)) end"),
-    ("a hash with an expiry", "c('HSET', k, 'f', x(70)) c('HEXPIRE', k, 9999, 'FIELDS', 1, 'f')"),
+    (
+        "a hash with expiries",
+        "for i = 1, 70 do c('HSET', k, i, x(70)) c('HEXPIRE', k, 9999, 'FIELDS', 1, i) end",
+    ),
     ("a short stream", "c('XADD', k, '*', 'f', 1)"),
     (
         "a stream with consumers",

@@ -32,6 +32,8 @@ use walk::Walk;
 /// A command pays for the nodes of a list or stream with so many nanoseconds, and so many more for each byte that it has added.
 const NODES_NS: u64 = 200_000;
 const NODES_NS_FOR_A_BYTE: u64 = 16;
+/// So many values that a command has written may wait for its end.
+const MOST_WRITTEN: usize = 16;
 /// A longer list of written keys is not kept.
 const WRITTEN_KEPT: usize = 1024;
 
@@ -81,6 +83,8 @@ pub(crate) struct Compression {
     written: Vec<(u16, Place)>,
     /// What the core used when these were last compressed.
     used_then: i64,
+    /// What the core may use before the room is tight, if that is known. A transaction or a pipeline can get there within a turn.
+    tight_from: Option<i64>,
     /// The bytes of new values of which the learner has not heard.
     new_bytes: u64,
     /// The state of the generator of random numbers for heat.
@@ -152,8 +156,10 @@ impl Keyspace {
         self.compression.is_active
     }
 
-    /// Sets how much memory the node has left, and where its values come from. To be called in each turn.
-    pub fn set_room_for_values(&mut self, room: Room, source: Source) {
+    /// Sets how much memory the node has left, and where its values come from. To be called in each turn. The room becomes tight by
+    /// itself when this core has grown by `slack` bytes.
+    pub fn set_room_for_values(&mut self, room: Room, slack: i64, source: Source) {
+        self.compression.tight_from = Some(self.own_memory().saturating_add(slack));
         let has_loaded =
             std::mem::replace(&mut self.compression.source, source) == Source::Load && source != Source::Load;
         let is_on = self.compression.policy.settings().of_values;
@@ -230,7 +236,11 @@ impl Keyspace {
         if !has_nodes && tag.state != State::Hot {
             record.set_tag(Tag { state: State::Young, ..tag });
         }
-        let Compression { policy, written, .. } = &mut self.compression;
+        let used = self.own_memory();
+        let Compression { policy, written, tight_from, .. } = &mut self.compression;
+        if !policy.room().is_tight() && tight_from.is_some_and(|from| used > from) {
+            policy.set_room(Room::Tight);
+        }
         let is_at_once = policy.is_eager() || is_list && policy.settings().list_depth > 0;
         if !policy.is_eager() {
             policy.note_plain();
@@ -251,6 +261,20 @@ impl Keyspace {
         }
     }
 
+    /// To be called before a command opens a key, so that one with many keys does not leave all of them plain.
+    #[inline(always)]
+    pub(crate) fn compress_within_command(&mut self) {
+        if self.compression.written.len() > MOST_WRITTEN {
+            self.compress_written(0);
+        }
+    }
+
+    /// Frees the plain copies of compressed values that were read. Who reads many keys outside of a command calls this between them.
+    #[inline]
+    pub fn forget_plain_copies(&mut self) {
+        self.memory.decompressed.clear();
+    }
+
     /// To be called before slots leave, and after writes that no command has made.
     #[inline]
     pub(crate) fn compress_all_written(&mut self) {
@@ -260,6 +284,7 @@ impl Keyspace {
     }
 
     /// Compresses the values that were written, but for so many last ones.
+    #[inline(never)]
     fn compress_written(&mut self, but: usize) {
         self.memory.decompressed.clear();
         if self.compression.written.len() <= but {

@@ -168,7 +168,7 @@ fn several_values_can_be_read_at_once_and_a_replaced_one_is_not_read_stale() {
     };
     let all: Vec<&[u8]> = [1, 2, 1, 3, 2].map(find).into();
     assert_eq!(all, [1, 2, 1, 3, 2].map(session));
-    node.keys.set_room_for_values(Room::Full, Source::Clients);
+    node.keys.set_room_for_values(Room::Full, 0, Source::Clients);
     node.set("session:1", &session(4));
     assert!(node.is_compressed("session:1") && node.get("session:1") == session(4));
 }
@@ -177,7 +177,7 @@ fn several_values_can_be_read_at_once_and_a_replaced_one_is_not_read_stale() {
 #[cfg_attr(miri, ignore = "zstd is C")]
 fn a_full_node_does_not_grow_by_deletions_pops_and_expiring_fields() {
     let (mut node, limits) = (Node::with_sessions(3000), hash::Limits::with_seed(1));
-    node.keys.set_room_for_values(Room::Full, Source::Clients);
+    node.keys.set_room_for_values(Room::Full, 0, Source::Clients);
     for number in 0..2000 {
         node.command(&format!("hash:{number}"), |view, key| {
             let mut hash = view.edit::<Hash>(key).expect("a hash");
@@ -199,15 +199,27 @@ fn a_full_node_does_not_grow_by_deletions_pops_and_expiring_fields() {
             view.edit::<List>(key).expect("a list").pop(End::Back, &list::Limits::default(), |_| ())
         });
     }
-    let expired = std::iter::repeat_with(|| node.keys.active_expire(FAR + 1, 1000, |_| true, |_, _, _| ()))
-        .position(|it| it.done);
-    node.keys.compress_some(|_| true);
-    assert!(expired.is_some() && node.keys.used_memory() < before, "{before} to {}", node.keys.used_memory());
+    while !node.keys.active_expire(FAR + 1, 1000, |_| true, |_, _, _| ()).done {
+        assert!(node.keys.used_memory() < before, "{before} to {}", node.keys.used_memory());
+    }
     assert_eq!(
         node.command("hash:9", |view, key| view.read::<HashRef>(key).map(|hash| hash.map(HashRef::len))),
         Ok(Some(6))
     );
     node.check_counts();
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn one_command_with_many_keys_takes_no_more_than_the_slack() {
+    let (mut node, slack) = (Node::with_sessions(20_000), 100_000);
+    let before = node.keys.used_memory();
+    node.keys.set_room_for_values(Room::Ample, slack, Source::Clients);
+    let mut view = View::new(&mut node.keys, 0, node.now_ms, Access::default());
+    for name in (0..20_000).map(|number| format!("session:{number}")) {
+        view.write_range(&view.locate(name.as_bytes()), 0, b"{");
+    }
+    assert!((slack..2 * slack).contains(&(node.keys.used_memory() - before)), "from {before}");
 }
 
 #[test]
@@ -233,13 +245,13 @@ fn without_compression_all_becomes_as_it_was_once_there_is_room() {
     (0..5000).for_each(|number| node.push("queue", &session(number)));
     node.rounds(6);
     node.keys.set_compression(CompressionSettings::default());
-    node.keys.set_room_for_values(Room::Evicting, Source::Clients);
+    node.keys.set_room_for_values(Room::Evicting, 0, Source::Clients);
     let before = node.keys.compressed();
     node.set("session:1", &session(1));
     node.rounds(2);
     assert_eq!(node.keys.compressed(), before);
 
-    node.keys.set_room_for_values(Room::Ample, Source::Clients);
+    node.keys.set_room_for_values(Room::Ample, i64::MAX, Source::Clients);
     node.rounds(3);
     assert_eq!((node.keys.compressed(), node.keys.dictionaries()), (Compressed::default(), 0));
     node.keys.scan(0, Cursor::START, 0..SLOTS, usize::MAX, |entry| assert!(!entry.record.is_tagged()));

@@ -60,7 +60,7 @@ fn lists_agree_with_plain_ones() {
         let key = view.locate(name.as_bytes());
         match random(&mut state, 12) {
             0..=4 => {
-                let value = vec![b'a' + (step % 26) as u8; 1 + random(&mut state, 300) as usize];
+                let value = vec![b'a' + (step % 26) as u8; 1 + random(&mut state, 1500) as usize];
                 let mut list = view.edit::<List>(&key).unwrap();
                 list.push([&value[..]].into_iter(), End::Back, &LIMITS);
                 let there = model.contains_key(&name);

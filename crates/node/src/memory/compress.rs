@@ -28,17 +28,19 @@ impl ValueRoom {
         let (process, replication) = (&engine.facts().process, &engine.facts().replication);
         let of_system =
             [process.container_memory, process.system_memory].into_iter().filter(|&bytes| bytes > 0).min();
-        let room = match (engine.settings().maxmemory, of_system) {
-            (0, None) => Room::Ample,
-            (0, Some(bytes)) => Room::of(process.rss as i64, (bytes / 4 * 3) as i64, false),
-            (limit, _) => Room::of(used, limit as i64, engine.now().unix_ms() < self.evicting_until_ms),
+        let (used, limit) = match (engine.settings().maxmemory, of_system) {
+            (0, None) => (0, i64::MAX),
+            (0, Some(bytes)) => (process.rss as i64, (bytes / 4 * 3) as i64),
+            (limit, _) => (used, limit as i64),
         };
+        let has_evicted = engine.settings().maxmemory != 0 && engine.now().unix_ms() < self.evicting_until_ms;
+        let slack = Room::slack(used, limit) / i64::from(engine.keyspace.setup().cores);
         let source = match () {
             () if replication.loading => Source::Load,
             () if replication.is_replica => Source::Primary,
             () => Source::Clients,
         };
-        engine.keyspace.set_room_for_values(room, source);
+        engine.keyspace.set_room_for_values(Room::of(used, limit, has_evicted), slack, source);
     }
 }
 
