@@ -50,7 +50,8 @@ pub enum Effort {
     /// For what clients have written.
     #[default]
     Quick,
-    /// For copies, as from a file or a primary. They get a little smaller, so they fit although their dictionary is another one.
+    /// For copies, as from a file. They get a little smaller, so they fit although their dictionary is another one. For some
+    /// values the higher level is the worse one, so both are tried.
     Thorough,
 }
 
@@ -66,7 +67,7 @@ impl Effort {
     fn ns(self, len: usize) -> u64 {
         let for_a_byte = match self {
             Effort::Quick => 4,
-            Effort::Thorough => 6,
+            Effort::Thorough => 10,
         };
         500 + for_a_byte * len as u64
     }
@@ -114,7 +115,7 @@ impl Compressor {
         }
         self.cost_ns += effort.ns(plain.len());
         let before = into.len();
-        let len = measured(|| append_frame(plain, dictionary, effort, into));
+        let len = measured(|| append_shortest(plain, dictionary, effort, into));
         let has_shrunk = self.is_forced || len + BESIDE <= plain.len() - plain.len() / 8;
         if !has_shrunk {
             into.truncate(before);
@@ -125,7 +126,24 @@ impl Compressor {
     }
 }
 
-/// Appends a frame, and returns its length.
+/// Appends the shortest frame that an effort finds, and returns its length.
+fn append_shortest(
+    plain: &[u8],
+    dictionary: Option<&Dictionary>,
+    effort: Effort,
+    into: &mut Vec<u8>,
+) -> usize {
+    let (before, quick) = (into.len(), append_frame(plain, dictionary, Effort::Quick, into));
+    if effort == Effort::Thorough {
+        match append_frame(plain, dictionary, effort, into) < quick {
+            true => drop(into.drain(before..before + quick)),
+            false => into.truncate(before + quick),
+        }
+    }
+    into.len() - before
+}
+
+/// Appends a frame at the level of an effort, and returns its length.
 pub(crate) fn append_frame(
     plain: &[u8],
     dictionary: Option<&Dictionary>,
@@ -191,6 +209,18 @@ mod tests {
             decompress(&stored[4..], None, plain.len(), &mut back);
             assert_eq!(back, plain);
         }
+    }
+
+    #[test]
+    fn a_thorough_frame_is_never_longer_than_a_quick_one() {
+        let words = |count: u64| {
+            (0..count).flat_map(|word| format!("{:x} ", word * word % 4999).into_bytes()).collect()
+        };
+        let values: Vec<Vec<u8>> =
+            (1..60).flat_map(|n| [words(n * 40), (0..n).flat_map(session).collect()]).collect();
+        let len = |plain: &[u8], effort| append_shortest(plain, None, effort, &mut Vec::new());
+        assert!(values.iter().all(|plain| len(plain, Effort::Thorough) <= len(plain, Effort::Quick)));
+        assert!(values.iter().any(|plain| len(plain, Effort::Thorough) < len(plain, Effort::Quick)));
     }
 
     #[test]

@@ -72,7 +72,6 @@ struct State {
     /// When the last attempt has begun, and the one that has made the current dictionary.
     begun_ms: u64,
     adopted_ms: u64,
-    is_asked: bool,
     is_stale: bool,
 }
 
@@ -87,6 +86,7 @@ pub struct Learner {
     /// The slices whose samples are missing, and the number below which a key has to draw.
     missing: AtomicU64,
     bar: AtomicU64,
+    is_asked: AtomicBool,
     is_busy: AtomicBool,
     /// The cores that could free memory by compression, one bit each.
     unsettled: AtomicU64,
@@ -112,7 +112,7 @@ impl Learner {
 
     /// Makes the next attempt due at once.
     pub fn ask(&self) {
-        self.state().is_asked = true;
+        self.is_asked.store(true, Ordering::Release);
     }
 
     /// Rule 4: has the dictionary replaced soon by one that is learned from now on.
@@ -127,6 +127,7 @@ impl Learner {
         let mut state = self.state();
         self.end_attempt(&mut state);
         *state = State { attempt: state.attempt, ..State::default() };
+        self.is_asked.store(false, Ordering::Release);
         self.shelf.replace(None);
     }
 
@@ -152,14 +153,16 @@ impl Learner {
             self.shelf.current() != DictionaryId::NONE && now_ms.abs_diff(state.adopted_ms) > STALE_AFTER_MS;
         let has_waited = is_urgent || now_ms.abs_diff(state.begun_ms) >= 1000 << state.misses;
         let has_changed = self.new.load(Ordering::Relaxed) >= (state.passed / 8).max(LEAST_NEW);
-        if self.is_busy() || !(state.is_asked || has_waited && (has_changed || state.is_stale)) {
+        let is_asked = self.is_asked.load(Ordering::Acquire);
+        if self.is_busy() || !(is_asked || has_waited && (has_changed || state.is_stale)) {
             return;
         }
-        (state.attempt, state.begun_ms, state.passed, state.is_asked) = (state.attempt + 1, now_ms, 0, false);
+        (state.attempt, state.begun_ms, state.passed) = (state.attempt + 1, now_ms, 0);
         self.new.store(0, Ordering::Relaxed);
         self.bar.store(u64::MAX, Ordering::Relaxed);
         self.missing.store(slices, Ordering::Relaxed);
         self.is_busy.store(true, Ordering::Release);
+        self.is_asked.store(false, Ordering::Release);
     }
 
     /// Returns whether an attempt is under way.
@@ -234,7 +237,8 @@ impl Learner {
 
     /// Returns whether compression may soon free memory.
     pub fn may_free_memory(&self) -> bool {
-        self.unsettled.load(Ordering::Relaxed) != 0 || self.is_busy()
+        // In this order, because each of them is set before the one to its left is cleared.
+        self.is_asked.load(Ordering::Acquire) || self.is_busy() || self.unsettled.load(Ordering::Relaxed) != 0
     }
 }
 

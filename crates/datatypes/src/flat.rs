@@ -3,9 +3,12 @@
 //! One element above 64 bytes ends a listpack in Redis. But a table for three elements takes more memory than they do. So such a
 //! collection keeps the bytes of a listpack here, and only reports the large encoding.
 //!
-//! 1. A flat collection has at most [`MOST_ELEMENTS`] and [`MOST_BYTES`]. So a search and a change take well below a microsecond.
+//! 1. A flat collection has at most [`MOST_ELEMENTS`], and [`MOST_BYTES`] in its long strings. So a search and a change take well below a
+//!    microsecond. Neither scores and expiries nor the order of changes count, so a copy of a flat collection is flat, too.
 //! 2. A large collection becomes flat again when it has shrunk to half of both.
 //! 3. Who sets the number of entries of a listpack below [`MOST_ELEMENTS`] wants real tables, and gets no flat collections.
+
+use crate::listpack::{Item, Listpack};
 
 pub(crate) const MOST_ELEMENTS: usize = 64;
 pub(crate) const MOST_BYTES: usize = 8 << 10;
@@ -15,9 +18,21 @@ pub(crate) fn is_allowed(listpack_entries: usize) -> bool {
     listpack_entries >= MOST_ELEMENTS
 }
 
-/// Rule 1: returns whether a collection of this size may be flat.
-pub(crate) fn fits(elements: usize, bytes: usize, listpack_entries: usize) -> bool {
-    is_allowed(listpack_entries) && elements <= MOST_ELEMENTS && bytes <= MOST_BYTES
+/// No number has so many bytes.
+const LONG: usize = 32;
+
+/// Rule 1: returns whether a collection with so many elements may be flat. It has the strings of a listpack, if that is not
+/// empty, and one of `more` bytes.
+#[inline]
+pub(crate) fn fits(elements: usize, pack: &[u8], more: usize, listpack_entries: usize) -> bool {
+    let long_bytes = || {
+        let items = (!pack.is_empty()).then(|| Listpack::new(pack).iter()).into_iter().flatten();
+        let lengths = items.map(|item| if let Item::Str(text) = item { text.len() } else { 0 });
+        lengths.chain([more]).filter(|&len| len >= LONG).sum::<usize>()
+    };
+    is_allowed(listpack_entries)
+        && elements <= MOST_ELEMENTS
+        && (pack.len() + more <= MOST_BYTES || long_bytes() <= MOST_BYTES)
 }
 
 /// Rule 2: returns whether a large collection has shrunk enough. `bytes` is asked only if the elements are few.
@@ -45,7 +60,7 @@ mod tests {
         assert!(matches!(hash, Hash::FlatEx(_)));
         assert_eq!((hash.as_ref().encoding(), hash.as_ref().next_expiry()), ("hashtable", Some(500)));
 
-        hash.set(b"huge", &[b'x'; super::MOST_BYTES], SetExpiry::End, 0, &limits);
+        hash.set(b"huge", &[b'x'; super::MOST_BYTES - 99], SetExpiry::End, 0, &limits);
         hash.tidy();
         assert!(matches!(hash, Hash::Large(_)));
 
@@ -54,6 +69,20 @@ mod tests {
         assert!(matches!(hash, Hash::FlatEx(_)));
         assert_eq!((hash.len(), hash.as_ref().expiry(b"short", 0)), (2, Some(Some(500))));
         assert!(hash.as_ref().get(b"long", 0).is_some_and(|value| value.is(&long(0))));
+    }
+
+    #[test]
+    fn a_copy_is_flat_whenever_its_original_is() {
+        let limits = hash::Limits::with_seed(1);
+        for len in 120..135 {
+            let (mut original, mut copy, value) = (Hash::new(), Hash::new(), vec![b'x'; len]);
+            for field in 0..64 {
+                original.set(&[field], &value, SetExpiry::End, 0, &limits);
+                copy.set(&[63 - field], &value, SetExpiry::At(1 << 40), 0, &limits);
+            }
+            (0..64).for_each(|field| _ = original.set_expiry(&[field], 1 << 40, 0));
+            assert_eq!([original, copy].map(|hash| matches!(hash, Hash::FlatEx(_))), [len <= 128; 2]);
+        }
     }
 
     #[test]

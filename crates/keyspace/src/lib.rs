@@ -46,7 +46,7 @@ pub use adaptive::{Misses, SIZES};
 pub use biggest::BigKey;
 pub use bulk::Bulk;
 pub use chunk::has_room;
-pub use compress::{Compressed, Source, Stepped};
+pub use compress::{Compressed, Source, Stepped, COPIES_LEEWAY};
 pub use compression::{Room, Settings as CompressionSettings, Training};
 pub use cursor::Cursor;
 pub use edit::{Edit, Stored, WrongType};

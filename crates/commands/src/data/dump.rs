@@ -18,7 +18,7 @@ use crate::error::CommandError;
 use crate::framework::dump::portable::{self, Portable};
 use crate::framework::dump::value;
 use crate::framework::later::{Restored, STEPS_FROM};
-use crate::framework::table::{at, Categories, Command, Flags, KeySpec};
+use crate::framework::table::{at, Categories, Command, Flags, KeySpec, Trait};
 use crate::framework::{Event, Exec, Removal, Steps};
 use crate::spec::key_flags::{ACCESS, OW, RO, UPDATE};
 use keyspace::OwnedRecord;
@@ -44,6 +44,7 @@ const TARGET: &[KeySpec] = &[at(1, &[OW, UPDATE])];
 
 const fn restoring(name: &'static str) -> Command {
     Command::new(name, restore)
+        .with_trait(Trait::StoresCopy)
         .in_steps()
         .arity(-4)
         .keys(TARGET)

@@ -215,6 +215,8 @@ pub enum Trait {
     DefinesIndex,
     /// The command moves an element from one list to another, and so takes hardly any memory.
     MovesElement,
+    /// The command stores a copy of a key of another node.
+    StoresCopy,
 }
 
 /// A set of traits.

@@ -3,6 +3,7 @@
 //! 1. A node without eviction refuses a write that would take it above `maxmemory`. The write has to leave as much free as it brings,
 //!    so that the small writes of a worker fit afterwards. A script or a transaction is asked once, for all that it brings.
 //! 2. A command that only moves an element to another list also runs a little above `maxmemory`.
+//! 3. With compression, so does RESTORE: the keys of a full node have to fit into another one, whose dictionary may be a little worse.
 
 use super::{Caller, Request};
 use crate::Engine;
@@ -47,6 +48,9 @@ impl Engine {
             (bytes - grown.max(grown * i64::from(active_cores)), self.settings.maxmemory as i64);
         if request.row.has(Trait::MovesElement) && limit != 0 {
             return free < -limit / LEEWAY;
+        }
+        if request.row.has(Trait::StoresCopy) && self.config.value_compression() && limit != 0 {
+            return free < -limit / keyspace::COPIES_LEEWAY;
         }
         let of_whole = match request.caller {
             Caller::Script(rights) => rights.argument_bytes,

@@ -29,6 +29,8 @@ use std::sync::Arc;
 pub use walk::Stepped;
 use walk::Walk;
 
+/// Compressed copies may exceed `maxmemory` by one of so many parts, because they have another dictionary than their originals.
+pub const COPIES_LEEWAY: i64 = 32;
 /// A command pays for the nodes of a list or stream with so many nanoseconds, and so many more for each byte that it has added.
 const NODES_NS: u64 = 200_000;
 const NODES_NS_FOR_A_BYTE: u64 = 16;
@@ -75,6 +77,8 @@ pub(crate) struct Compression {
     pub is_active: bool,
     /// Whether the value that is being stored has had another key, or comes from another node.
     pub is_storing_copy: bool,
+    /// Whether there was such a value since the core has last heard of the room.
+    has_got_copy: bool,
     source: Source,
     policy: Policy,
     compressor: Compressor,
@@ -117,8 +121,12 @@ impl Compression {
             return None;
         }
         let old = old.unwrap_or(Tag::new(State::Young));
-        let is_copy = self.is_storing_copy || self.source != Source::Clients;
-        let effort = if is_copy { Effort::Thorough } else { old.effort };
+        // A replica has to be as fast as its primary. On a full node, a value must not grow when it loses a part.
+        let effort = match () {
+            () if self.is_storing_copy || self.source == Source::Load => Effort::Thorough,
+            () if self.policy.room() == Room::Full => old.effort,
+            () => Effort::Quick,
+        };
         Some(Tag { state: if old.state == State::Hot { State::Hot } else { State::Young }, effort, ..old })
     }
 }
@@ -160,15 +168,23 @@ impl Keyspace {
     /// itself when this core has grown by `slack` bytes.
     pub fn set_room_for_values(&mut self, room: Room, slack: i64, source: Source) {
         self.compression.tight_from = Some(self.own_memory().saturating_add(slack));
-        let has_loaded =
-            std::mem::replace(&mut self.compression.source, source) == Source::Load && source != Source::Load;
+        let before = std::mem::replace(&mut self.compression.source, source);
+        let has_loaded = before == Source::Load && source != Source::Load;
         let is_on = self.compression.policy.settings().of_values;
+        let has_got_copies = std::mem::take(&mut self.compression.has_got_copy) || before != Source::Clients;
+        let is_filled = is_on && matches!(room, Room::Tight | Room::Full);
+        if has_got_copies || !is_filled {
+            self.memory.node().set_filled_by_copies(is_filled);
+        }
         if has_loaded && is_on {
             // The end of a file may have other data than its beginning.
             self.learner().ask();
-            self.learner().begin_if_due(self.compression.walk.now_ms(), self.all_slices(), true);
         }
+        let is_newly_full = room == Room::Full && self.compression.policy.room() != Room::Full;
         self.compression.policy.set_room(if source == Source::Load && is_on { Room::Tight } else { room });
+        if has_loaded || is_newly_full {
+            self.look_at_learner();
+        }
         self.look_at_dictionary();
         self.tell_whether_settled();
     }
@@ -190,6 +206,11 @@ impl Keyspace {
             && !policy.settings().is_test
             && policy.room() != Room::Evicting
             && self.learner().may_free_memory()
+    }
+
+    /// Returns whether copies have filled the node, which has not evicted keys since. They may take a little more than their originals.
+    pub fn is_filled_by_copies(&self) -> bool {
+        self.memory.node().is_filled_by_copies()
     }
 
     /// Returns the counts of compressed values.
@@ -236,6 +257,7 @@ impl Keyspace {
         if !has_nodes && tag.state != State::Hot {
             record.set_tag(Tag { state: State::Young, ..tag });
         }
+        self.compression.has_got_copy |= self.compression.is_storing_copy;
         let used = self.own_memory();
         let Compression { policy, written, tight_from, .. } = &mut self.compression;
         if !policy.room().is_tight() && tight_from.is_some_and(|from| used > from) {

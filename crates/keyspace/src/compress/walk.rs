@@ -72,10 +72,6 @@ impl Walk {
         self.is_hurried = true;
     }
 
-    pub fn now_ms(&self) -> u64 {
-        self.now_ms
-    }
-
     pub fn has_met_tags(&self) -> bool {
         self.has_met_tags || self.round.as_ref().is_some_and(|round| round.has_met_tags)
     }
@@ -90,7 +86,7 @@ impl Keyspace {
     }
 
     /// Tells the learner what is new, and lets it begin an attempt.
-    fn look_at_learner(&mut self) {
+    pub(super) fn look_at_learner(&mut self) {
         let (settings, new_bytes) =
             (self.compression.policy.settings(), std::mem::take(&mut self.compression.new_bytes));
         if !settings.of_values {
@@ -100,7 +96,8 @@ impl Keyspace {
         if settings.is_test && new_bytes > 0 {
             self.learner().ask();
         }
-        let is_urgent = self.compression.source == super::Source::Load;
+        let is_urgent =
+            self.compression.source == super::Source::Load || self.compression.policy.room() == Room::Full;
         self.learner().begin_if_due(self.compression.walk.now_ms, self.all_slices(), is_urgent);
     }
 

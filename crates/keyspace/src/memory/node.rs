@@ -9,7 +9,7 @@
 use super::{Arena, COMMON};
 use crate::adaptive;
 use compression::Learner;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Tells the memories of the nodes in one process apart.
@@ -24,6 +24,7 @@ pub struct NodeMemory {
     common: Arc<Mutex<Arena>>,
     adaptive: Arc<adaptive::Shared>,
     learner: Arc<Learner>,
+    is_filled_by_copies: Arc<AtomicBool>,
 }
 
 #[derive(Default)]
@@ -42,6 +43,7 @@ impl Default for NodeMemory {
             common: Arc::new(Mutex::new(Arena::new(COMMON, 1))),
             adaptive: Arc::default(),
             learner: Arc::default(),
+            is_filled_by_copies: Arc::default(),
         }
     }
 }
@@ -70,6 +72,18 @@ impl NodeMemory {
     #[inline]
     pub(crate) fn learner(&self) -> &Arc<Learner> {
         &self.learner
+    }
+
+    /// See [`Keyspace::is_filled_by_copies`](crate::Keyspace::is_filled_by_copies).
+    pub(crate) fn is_filled_by_copies(&self) -> bool {
+        self.is_filled_by_copies.load(Ordering::Relaxed)
+    }
+
+    /// Sets that. All cores do so in each turn, so only a change is written.
+    pub(crate) fn set_filled_by_copies(&self, is_so: bool) {
+        if self.is_filled_by_copies() != is_so {
+            self.is_filled_by_copies.store(is_so, Ordering::Relaxed);
+        }
     }
 
     /// Locks the arena in which cores without a slice allocate.

@@ -22,7 +22,8 @@
 //! A volatile policy keeps *headroom* below the limit for the build of an index. No command is refused for that. When the victims have
 //! run out, the build pauses and gets no headroom, or each new key with an expiry would be evicted at once.
 //!
-//! While compression may still free memory, the node neither evicts nor refuses, until the leeway is used up.
+//! While compression may still free memory, the node neither evicts nor refuses, until the leeway is used up. Nor does a cache begin to
+//! evict for copies that take a little more memory than their originals.
 //!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
@@ -241,9 +242,9 @@ impl Eviction {
         }
     }
 
-    /// Notes that the node is loading its data.
+    /// Notes that the node is loading its data. The leeway counts from the end of that.
     fn handle_loading(&mut self) {
-        (self.unused, self.after_load_s) = (0, AFTER_LOAD_S);
+        (self.unused, self.after_load_s, self.least_used) = (0, AFTER_LOAD_S, None);
     }
 
     /// Ends the wait for the shares of other cores, which may be stuck.
@@ -342,6 +343,9 @@ impl Eviction {
             return Room::ACCEPT;
         }
         let Some(victims) = engine.settings().victims else { return Room::REFUSE };
+        if excess <= limit / keyspace::COPIES_LEEWAY && engine.keyspace.is_filled_by_copies() {
+            return Room::ACCEPT;
+        }
         // While a script or a transaction runs, or writes wait, nothing may change.
         let is_held = engine.gates().hold_writes() || engine.awaits_term();
         if replication.loading || is_held || engine.has_script() || locks.exclusive() {
