@@ -235,10 +235,12 @@ impl Learner {
         }
     }
 
-    /// Returns whether compression may soon free memory.
-    pub fn may_free_memory(&self) -> bool {
+    /// Returns whether compression may soon free memory. An attempt counts only if it is the first, or if it `may_gain_much`.
+    pub fn may_free_memory(&self, may_gain_much: bool) -> bool {
         // In this order, because each of them is set before the one to its left is cleared.
-        self.is_asked.load(Ordering::Acquire) || self.is_busy() || self.unsettled.load(Ordering::Relaxed) != 0
+        let is_learning = self.is_asked.load(Ordering::Acquire) || self.is_busy();
+        is_learning && (may_gain_much || self.shelf.current() == DictionaryId::NONE)
+            || self.unsettled.load(Ordering::Relaxed) != 0
     }
 }
 

@@ -180,9 +180,8 @@ impl Keyspace {
             // The end of a file may have other data than its beginning.
             self.learner().ask();
         }
-        let is_newly_full = room == Room::Full && self.compression.policy.room() != Room::Full;
         self.compression.policy.set_room(if source == Source::Load && is_on { Room::Tight } else { room });
-        if has_loaded || is_newly_full {
+        if has_loaded {
             self.look_at_learner();
         }
         self.look_at_dictionary();
@@ -205,7 +204,7 @@ impl Keyspace {
         policy.settings().of_values
             && !policy.settings().is_test
             && policy.room() != Room::Evicting
-            && self.learner().may_free_memory()
+            && self.learner().may_free_memory(self.is_filled_by_copies())
     }
 
     /// Returns whether copies have filled the node, which has not evicted keys since. They may take a little more than their originals.

@@ -96,8 +96,7 @@ impl Keyspace {
         if settings.is_test && new_bytes > 0 {
             self.learner().ask();
         }
-        let is_urgent =
-            self.compression.source == super::Source::Load || self.compression.policy.room() == Room::Full;
+        let is_urgent = matches!(self.compression.policy.room(), Room::Tight | Room::Full);
         self.learner().begin_if_due(self.compression.walk.now_ms, self.all_slices(), is_urgent);
     }
 
