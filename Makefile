@@ -82,6 +82,8 @@ ONLY ?=
 ENGINE ?=
 # The suites that `make test-epoll` runs that way: those of clients, clusters and resources.
 EPOLL_SUITES := clients half_closed listening cluster resources
+# The tests that `make test-compressed` runs: the suites of commands, and those of the handlers in the crate `commands`.
+COMPRESSED_TESTS := commands:: data::
 # With SUDO=yes, nothing asks before it uses sudo.
 SUDO ?=
 # A copy of the folder test/dumps of https://github.com/redis/librdb, for `make test-samples`.
@@ -264,8 +266,7 @@ test-epoll: reference python node namespaces test-build ## Run the suites of cli
 .PHONY: test-compressed
 test-compressed: reference test-build ## Run the tests of commands and the comparisons with Redis while every value is compressed [ENGINE]
 	@export RINGSLOT_TEST_COMPRESSED=yes
-	RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh -p ringslot-commands --tests --
-	scripts/run-tests.sh --workspace --test suites -- --include-ignored $(ELSEWHERE) --skip peers:: commands::
+	scripts/run-tests.sh --workspace --exclude ringslot-sim --tests -- --include-ignored $(ELSEWHERE) --skip peers:: $(COMPRESSED_TESTS)
 
 .PHONY: test-peers
 test-peers: reference peers python node browser namespaces test-build ## Run only the tests with Valkey, newer versions of Redis, and helm

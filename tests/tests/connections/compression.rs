@@ -26,6 +26,10 @@ fn client_of(server: &Server) -> Client {
     server.client().with_deadline(PATIENCE)
 }
 
+fn address(server: &Server) -> String {
+    format!("127.0.0.1:{}", server.port())
+}
+
 fn data(name: &str) -> DataSet {
     DataSet::named(name).expect("a data set")
 }
@@ -131,8 +135,7 @@ fn a_full_node_is_restored_and_mirrored_into_one_with_the_same_settings() {
     let (source, dir) = (node().start(), TempDir::new("backup"));
     let digest = fill(&source);
     let (backup, restored) = (dir.path().join("backup"), node().start());
-    let (backup, address) =
-        (backup.to_str().expect("a plain path"), |server: &Server| format!("127.0.0.1:{}", server.port()));
+    let backup = backup.to_str().expect("a plain path");
     tools::run_ok(&["backup", "--from", &address(&source), "--to", backup]);
     tools::run_ok(&["restore", "--from", backup, "--to", &address(&restored)]);
     assert_holds(&restored, &digest);
@@ -142,6 +145,16 @@ fn a_full_node_is_restored_and_mirrored_into_one_with_the_same_settings() {
     mirror.deadline = PATIENCE;
     mirror.following().finish();
     assert_holds(&mirrored, &digest);
+}
+
+#[test]
+fn one_queue_that_fills_a_node_is_restored_into_one_with_the_same_settings() {
+    let (source, restored, dir) = (node().start(), node().start(), TempDir::new("backup"));
+    assert!(!send(&mut client_of(&source), data("celery").items(1).flatten()));
+    let backup = dir.path().join("backup").display().to_string();
+    tools::run_ok(&["backup", "--from", &address(&source), "--to", &backup]);
+    tools::run_ok(&["restore", "--from", &backup, "--to", &address(&restored)]);
+    assert_holds(&restored, &client_of(&source).call(&["DEBUG", "DIGEST"]).text());
 }
 
 #[test]

@@ -3,10 +3,12 @@
 //! 1. A node without eviction refuses a write that would take it above `maxmemory`. The write has to leave as much free as it brings,
 //!    so that the small writes of a worker fit afterwards. A script or a transaction is asked once, for all that it brings.
 //! 2. A command that only moves an element to another list also runs a little above `maxmemory`.
-//! 3. With compression, so does RESTORE: the keys of a full node have to fit into another one, whose dictionary may be a little worse.
+//! 3. With compression, so do RESTORE, imports and the tools: the keys of a full node have to fit into another one, whose
+//!    dictionary may be a little worse.
 
 use super::{Caller, Request};
 use crate::Engine;
+use commands::dump::pieces::DRAFT;
 use commands::table::Trait;
 use commands::Session;
 
@@ -49,7 +51,7 @@ impl Engine {
         if request.row.has(Trait::MovesElement) && limit != 0 {
             return free < -limit / LEEWAY;
         }
-        if request.row.has(Trait::StoresCopy) && self.config.value_compression() && limit != 0 {
+        if self.config.value_compression() && limit != 0 && is_copy(session, request) {
             return free < -limit / keyspace::COPIES_LEEWAY;
         }
         let of_whole = match request.caller {
@@ -60,4 +62,10 @@ impl Engine {
         let needed = (2 * request.args.sent_len().max(of_whole)).min(MOST_NEEDED) as i64;
         self.gates.out_of_memory || free - self.facts.node.budget.balance().counted() < needed
     }
+}
+
+/// Rule 3: returns whether a command brings a key of another node, or a piece of one.
+fn is_copy(session: &Session, request: &Request<'_>) -> bool {
+    let is_draft = request.args.iter().nth(1).is_some_and(|key| key.starts_with(DRAFT.as_bytes()));
+    request.row.has(Trait::StoresCopy) || session.is_import() || is_draft
 }

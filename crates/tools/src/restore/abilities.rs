@@ -5,7 +5,9 @@ use resp::Response;
 use std::error::Error;
 
 /// The limits of a node that does not tell them, which are the defaults. Longer requests are never sent.
-const DEFAULT: Limits = Limits { argument: 512 << 20, command: 1 << 30 };
+const DEFAULT: Limits = Limits { argument: 512 << 20, command: 1 << 30, nodes: usize::MAX };
+/// A node with compression could not hold a longer payload of a list or stream beside its keys.
+const COMPRESSED_NODES: usize = 32 << 20;
 
 /// The forms of values that a node reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +25,8 @@ pub struct Limits {
     pub argument: usize,
     /// `client-query-buffer-limit`
     pub command: usize,
+    /// The longest payload of a list or a stream that should be sent.
+    pub nodes: usize,
 }
 
 impl Formats {
@@ -56,6 +60,9 @@ impl Limits {
         for node in nodes {
             lower(&mut limits.argument, node, "proto-max-bulk-len")?;
             lower(&mut limits.command, node, "client-query-buffer-limit")?;
+            if setting(node, "value-compression")?.is_some_and(|value| value == "yes") {
+                limits.nodes = COMPRESSED_NODES;
+            }
         }
         Ok(limits)
     }
@@ -72,10 +79,14 @@ impl Limits {
 
 /// Lowers a limit to the value of a directive, if the node tells it.
 fn lower(limit: &mut usize, node: &mut Client, directive: &str) -> Result<(), Box<dyn Error>> {
-    if let Response::Array(pair) = node.try_call(&["CONFIG", "GET", directive])? {
-        if let [_, Response::Text(value)] = &pair[..] {
-            *limit = String::from_utf8_lossy(value).parse().map_or(*limit, |value: usize| value.min(*limit));
-        }
-    }
+    let value = setting(node, directive)?.and_then(|value| value.parse().ok());
+    *limit = value.map_or(*limit, |value: usize| value.min(*limit));
     Ok(())
+}
+
+/// Returns the value of a directive, if the node tells it.
+fn setting(node: &mut Client, directive: &str) -> Result<Option<String>, Box<dyn Error>> {
+    let Response::Array(pair) = node.try_call(&["CONFIG", "GET", directive])? else { return Ok(None) };
+    let [_, Response::Text(value)] = &pair[..] else { return Ok(None) };
+    Ok(Some(String::from_utf8_lossy(value).into_owned()))
 }

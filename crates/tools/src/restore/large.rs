@@ -12,7 +12,7 @@ use super::abilities::Limits;
 use super::payloads::{now_ms, Existing};
 use crate::client::Client;
 use crate::snapshot::hexadecimal;
-use commands::dump::pieces::Pieces;
+use commands::dump::pieces::{Pieces, DRAFT};
 use commands::dump::portable::expiry_commands;
 use rdb::Value;
 use resp::{write_command, Response};
@@ -99,7 +99,7 @@ fn draft_name(key: &[u8]) -> String {
     let slot = slot::slot_of(key);
     let mut tags = (0u32..).map(|number| number.to_string());
     let tag = tags.find(|tag| slot::slot_of(tag.as_bytes()) == slot).expect("each slot has such a tag");
-    format!("ringslot-restore:{{{tag}}}:{}", hexadecimal(&Sha256::digest(key)))
+    format!("{DRAFT}{{{tag}}}:{}", hexadecimal(&Sha256::digest(key)))
 }
 
 /// A value that is being written, and the pipeline of its commands.

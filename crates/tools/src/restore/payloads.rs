@@ -56,7 +56,9 @@ impl Payloads {
             false if self.encoder.kind(value) == kind::STREAM_4 => (&mut self.encoder, PRODUCERS),
             false => (&mut self.encoder, self.version),
         };
-        let fits = |length| limits.allow([entry.key.len(), length, OPTIONS].into_iter());
+        let most =
+            if matches!(value, ValueRef::List(_) | ValueRef::Stream(_)) { limits.nodes } else { usize::MAX };
+        let fits = |length| length <= most && limits.allow([entry.key.len(), length, OPTIONS].into_iter());
         Some(restore_command(entry, &payload(encoder, value, version, fits)?, existing))
     }
 }

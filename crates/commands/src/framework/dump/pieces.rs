@@ -15,6 +15,9 @@ use rdb::dump::COMMON_VERSION;
 use rdb::{Dump, ValueRef};
 use stream::StreamPieces;
 
+/// How the name begins under which the tools write a value in pieces.
+pub const DRAFT: &str = "ringslot-restore:";
+
 /// About how many bytes a command has, and a step.
 const PIECE: usize = 32 << 10;
 /// What an argument takes besides its bytes.
