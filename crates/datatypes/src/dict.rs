@@ -533,7 +533,7 @@ impl Dict {
     fn hash_at(&self, bucket: &Bucket, index: usize) -> u64 {
         match bucket.stored(index) {
             Entry::Inline(key, _) => keyed_hash(self.seed, key),
-            Entry::Long(number) => self.longs.hash(number),
+            Entry::Long(number) => self.longs.hash(number, self.seed),
         }
     }
 

@@ -3,7 +3,7 @@
 //! One element above 64 bytes ends a listpack in Redis. But a table for three elements takes more memory than they do. So such a
 //! collection keeps the bytes of a listpack here, and only reports the large encoding.
 //!
-//! 1. A flat collection has at most [`MOST_ELEMENTS`], and [`MOST_BYTES`] in its long strings. So a search and a change take well below a
+//! 1. A flat collection has at most [`MOST_ELEMENTS`], and [`MOST_BYTES`] in its long strings. So a search and a change take about a
 //!    microsecond. Neither scores and expiries nor the order of changes count, so a copy of a flat collection is flat, too.
 //! 2. A large collection becomes flat again when it has shrunk to half of both.
 //! 3. Who sets the number of entries of a listpack below [`MOST_ELEMENTS`] wants real tables, and gets no flat collections.
@@ -18,13 +18,16 @@ pub(crate) fn is_allowed(listpack_entries: usize) -> bool {
     listpack_entries >= MOST_ELEMENTS
 }
 
+/// A large sorted set takes over 3 KB beside its members, so sorted sets stay flat for longer.
+pub(crate) const MOST_SORTED_BYTES: usize = 24 << 10;
+
 /// No number has so many bytes.
 const LONG: usize = 32;
 
-/// Rule 1: returns whether a collection with so many elements may be flat. It has the strings of a listpack, if that is not
-/// empty, and one of `more` bytes.
+/// Rule 1: returns whether a collection with so many elements may be flat, where `most` bytes are allowed. It has the
+/// strings of a listpack, if that is not empty, and one of `more` bytes.
 #[inline]
-pub(crate) fn fits(elements: usize, pack: &[u8], more: usize, listpack_entries: usize) -> bool {
+pub(crate) fn fits(elements: usize, pack: &[u8], more: usize, most: usize, listpack_entries: usize) -> bool {
     let long_bytes = || {
         let items = (!pack.is_empty()).then(|| Listpack::new(pack).iter()).into_iter().flatten();
         let lengths = items.map(|item| if let Item::Str(text) = item { text.len() } else { 0 });
@@ -32,7 +35,7 @@ pub(crate) fn fits(elements: usize, pack: &[u8], more: usize, listpack_entries: 
     };
     is_allowed(listpack_entries)
         && elements <= MOST_ELEMENTS
-        && (pack.len() + more <= MOST_BYTES || long_bytes() <= MOST_BYTES)
+        && (pack.len() + more <= most || long_bytes() <= most)
 }
 
 /// Rule 2: returns whether a large collection has shrunk enough. `bytes` is asked only if the elements are few.

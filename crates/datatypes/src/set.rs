@@ -353,12 +353,12 @@ impl Set {
     fn become_hashtable_for(&mut self, member: &[u8], limits: &Limits) {
         let (len, more) = (self.len() + 1, member.len());
         match self {
-            Set::Intset(_) if flat::fits(len, &[], more, limits.listpack_entries) => {
+            Set::Intset(_) if flat::fits(len, &[], more, flat::MOST_BYTES, limits.listpack_entries) => {
                 *self = flat_of(self.as_ref());
                 self.become_hashtable_for(member, limits);
             }
             Set::Listpack(bytes) | Set::Flat(bytes)
-                if flat::fits(len, bytes, more, limits.listpack_entries) =>
+                if flat::fits(len, bytes, more, flat::MOST_BYTES, limits.listpack_entries) =>
             {
                 *self = Set::Flat(mem::take(bytes))
             }

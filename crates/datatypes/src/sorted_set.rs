@@ -163,7 +163,7 @@ impl SortedSet {
     pub fn for_members(first: &[u8], count: usize, limits: &Limits) -> SortedSet {
         if count <= limits.listpack_entries && first.len() <= limits.listpack_value {
             SortedSet::new()
-        } else if flat::fits(count, &[], first.len(), limits.listpack_entries) {
+        } else if flat::fits(count, &[], first.len(), flat::MOST_SORTED_BYTES, limits.listpack_entries) {
             SortedSet::Flat(listpack::create())
         } else {
             SortedSet::Large(large_for(limits))
@@ -284,7 +284,13 @@ impl SortedSet {
         }
         match self {
             SortedSet::Listpack(pack) | SortedSet::Flat(pack)
-                if flat::fits(small::len(pack) + 1, pack, member.len(), limits.listpack_entries) =>
+                if flat::fits(
+                    small::len(pack) + 1,
+                    pack,
+                    member.len(),
+                    flat::MOST_SORTED_BYTES,
+                    limits.listpack_entries,
+                ) =>
             {
                 small::insert(pack, member, score);
                 *self = SortedSet::Flat(std::mem::take(pack));

@@ -2,24 +2,32 @@
 //!
 //! ```text
 //!     page   256 slots: a block, or the number of the next free slot
-//!     block  | hash 8 | length of the key 8 | key | value |
+//!     block  | length of the key 2 | key | value |
+//!            | 65535 | length of the key 8 | hash 8 | key | value |
 //! ```
 //!
-//! The hash stands beside the key so that splitting a bucket need not read keys of megabytes. Pages are not
-//! freed before the last entry is removed, because the numbers in buckets would have to change.
+//! 1. The hash stands beside a very long key, so that splitting a bucket need not read keys of megabytes.
+//! 2. A value has a block apart if the key would push it into a much larger size of the allocator.
+//! 3. Pages are not freed before the last entry is removed, because the numbers in buckets would have to change.
 
+use super::keyed_hash;
 use crate::footprint::{allocated, of_vector};
 use crate::gather::Gathering;
 use std::mem;
+use std::ops::Range;
 
 const PAGE: usize = 256;
-const FRONT: usize = 16;
+/// Rule 1 holds for longer keys.
+const MOST_REHASHED: usize = 1024;
+const HAS_HASH: [u8; 2] = [255; 2];
 /// Marks the end of the list of free slots.
 const NONE: u32 = u32::MAX;
 
 #[derive(Clone, Debug)]
 enum Slot {
     Used(Box<[u8]>),
+    /// A block without a value, and the value.
+    Apart(Box<[Box<[u8]>; 2]>),
     Free(u32),
 }
 
@@ -33,10 +41,24 @@ pub(crate) struct Longs {
     bytes: usize,
 }
 
+/// Returns the bytes before a key of this length.
+fn front_of(key: usize) -> usize {
+    if key > MOST_REHASHED {
+        18
+    } else {
+        2
+    }
+}
+
 fn pack(hash: u64, key: &[u8], value: &[u8]) -> Box<[u8]> {
-    let mut block = Vec::with_capacity(FRONT + key.len() + value.len());
-    block.extend_from_slice(&hash.to_le_bytes());
-    block.extend_from_slice(&(key.len() as u64).to_le_bytes());
+    let mut block = Vec::with_capacity(front_of(key.len()) + key.len() + value.len());
+    if key.len() > MOST_REHASHED {
+        block.extend_from_slice(&HAS_HASH);
+        block.extend_from_slice(&(key.len() as u64).to_le_bytes());
+        block.extend_from_slice(&hash.to_le_bytes());
+    } else {
+        block.extend_from_slice(&(key.len() as u16).to_le_bytes());
+    }
     block.extend_from_slice(key);
     block.extend_from_slice(value);
     block.into_boxed_slice()
@@ -44,6 +66,49 @@ fn pack(hash: u64, key: &[u8], value: &[u8]) -> Box<[u8]> {
 
 fn number_at(block: &[u8], at: usize) -> u64 {
     u64::from_le_bytes(block[at..at + 8].try_into().expect("a slice of eight bytes"))
+}
+
+/// Returns where the key of a block lies.
+#[inline]
+fn key_in(block: &[u8]) -> Range<usize> {
+    let len = match [block[0], block[1]] {
+        HAS_HASH => number_at(block, 2) as usize,
+        short => u16::from_le_bytes(short).into(),
+    };
+    front_of(len)..front_of(len) + len
+}
+
+impl Slot {
+    fn of(hash: u64, key: &[u8], value: &[u8]) -> Slot {
+        let of_key = front_of(key.len()) + key.len();
+        match Slot::heap_apart(of_key, value.len()) < allocated(of_key + value.len()) {
+            true => Slot::Apart(Box::new([pack(hash, key, &[]), value.into()])),
+            false => Slot::Used(pack(hash, key, value)),
+        }
+    }
+
+    fn heap_apart(of_key: usize, of_value: usize) -> usize {
+        allocated(size_of::<[Box<[u8]>; 2]>()) + allocated(of_key) + allocated(of_value)
+    }
+
+    /// Returns the bytes of the slot's blocks.
+    fn heap(&self) -> usize {
+        match self {
+            Slot::Used(block) => allocated(block.len()),
+            Slot::Apart(blocks) => Slot::heap_apart(blocks[0].len(), blocks[1].len()),
+            Slot::Free(_) => 0,
+        }
+    }
+
+    /// Returns the block that has the key, and the value.
+    #[inline]
+    fn parts(&self) -> (&[u8], &[u8]) {
+        match self {
+            Slot::Used(block) => (block, &block[key_in(block).end..]),
+            Slot::Apart(blocks) => (&blocks[0], &blocks[1]),
+            Slot::Free(_) => panic!("bucket points at a free slot"),
+        }
+    }
 }
 
 impl Longs {
@@ -55,19 +120,16 @@ impl Longs {
     pub(crate) fn gather(&mut self, gathering: &mut Gathering) {
         gathering.each(&mut self.pages, |page, gathering| {
             gathering.block(page);
-            gathering.each(page, |slot, gathering| {
-                if let Slot::Used(block) = slot {
-                    gathering.slice(block);
-                }
+            gathering.each(page, |slot, gathering| match slot {
+                Slot::Used(block) => gathering.slice(block),
+                Slot::Apart(blocks) => blocks.iter_mut().for_each(|block| gathering.slice(block)),
+                Slot::Free(_) => {}
             });
         });
     }
 
-    fn block(&self, number: u32) -> &[u8] {
-        match &self.pages[number as usize / PAGE][number as usize % PAGE] {
-            Slot::Used(block) => block,
-            Slot::Free(_) => panic!("bucket points at a free slot"),
-        }
+    fn slot(&self, number: u32) -> &Slot {
+        &self.pages[number as usize / PAGE][number as usize % PAGE]
     }
 
     fn slot_mut(&mut self, number: u32) -> &mut Slot {
@@ -76,33 +138,38 @@ impl Longs {
 
     /// Returns the key and the value of an entry.
     pub(crate) fn get(&self, number: u32) -> (&[u8], &[u8]) {
-        let block = self.block(number);
-        block[FRONT..].split_at(number_at(block, 8) as usize)
+        let (block, value) = self.slot(number).parts();
+        (&block[key_in(block)], value)
     }
 
-    /// Returns the hash of an entry's key.
-    pub(crate) fn hash(&self, number: u32) -> u64 {
-        number_at(self.block(number), 0)
+    /// Returns the hash of an entry's key, which was made with this seed.
+    pub(crate) fn hash(&self, number: u32, seed: u64) -> u64 {
+        let (block, _) = self.slot(number).parts();
+        match block.starts_with(&HAS_HASH) {
+            true => number_at(block, 10),
+            false => keyed_hash(seed, &block[key_in(block)]),
+        }
     }
 
     pub(crate) fn value_mut(&mut self, number: u32) -> &mut [u8] {
         match self.slot_mut(number) {
             Slot::Used(block) => {
-                let key = number_at(block, 8) as usize;
-                &mut block[FRONT + key..]
+                let at = key_in(block).end;
+                &mut block[at..]
             }
+            Slot::Apart(blocks) => &mut blocks[1],
             Slot::Free(_) => panic!("bucket points at a free slot"),
         }
     }
 
     pub(crate) fn insert(&mut self, hash: u64, key: &[u8], value: &[u8]) -> u32 {
-        let block = pack(hash, key, value);
-        self.bytes += allocated(block.len());
+        let new = Slot::of(hash, key, value);
+        self.bytes += new.heap();
         self.used += 1;
         if self.free != NONE {
             let number = self.free;
             let slot = self.slot_mut(number);
-            let Slot::Free(next) = mem::replace(slot, Slot::Used(block)) else {
+            let Slot::Free(next) = mem::replace(slot, new) else {
                 panic!("the list of free slots holds a used one");
             };
             self.free = next;
@@ -115,31 +182,27 @@ impl Longs {
         let page = &mut self.pages[last];
         if page.len() == page.capacity() {
             // The page grows by 4, 8, .. up to 256 slots, so that a dict of a few long entries has no page
-            // of 4 KB.
+            // of 6 KB.
             page.reserve_exact(page.len().max(4).min(PAGE - page.len()));
         }
-        page.push(Slot::Used(block));
+        page.push(new);
         u32::try_from(last * PAGE + page.len() - 1).expect("a dict holds less than 2^32 long entries")
     }
 
     pub(crate) fn replace(&mut self, number: u32, hash: u64, key: &[u8], value: &[u8]) {
-        let old = self.block(number).len();
-        if old == FRONT + key.len() + value.len() {
-            self.value_mut(number).copy_from_slice(value);
-            return;
+        if self.get(number).1.len() == value.len() {
+            return self.value_mut(number).copy_from_slice(value);
         }
-        let block = pack(hash, key, value);
-        self.bytes = self.bytes - allocated(old) + allocated(block.len());
-        *self.slot_mut(number) = Slot::Used(block);
+        let new = Slot::of(hash, key, value);
+        self.bytes += new.heap();
+        self.bytes -= mem::replace(self.slot_mut(number), new).heap();
     }
 
     pub(crate) fn remove(&mut self, number: u32) {
-        let next = self.free;
-        let Slot::Used(block) = mem::replace(self.slot_mut(number), Slot::Free(next)) else {
-            panic!("a long entry is removed once");
-        };
-        self.free = number;
-        self.bytes -= allocated(block.len());
+        let next = mem::replace(&mut self.free, number);
+        let old = mem::replace(self.slot_mut(number), Slot::Free(next));
+        assert!(!matches!(old, Slot::Free(_)), "a long entry is removed once");
+        self.bytes -= old.heap();
         self.used -= 1;
         if self.used == 0 {
             *self = Longs::new();
@@ -153,7 +216,7 @@ impl Longs {
 
     /// Returns the bytes of heap in use.
     pub(crate) fn memory(&self) -> usize {
-        let full = self.pages.len().saturating_sub(1) * PAGE * mem::size_of::<Slot>();
+        let full = self.pages.len().saturating_sub(1) * allocated(PAGE * size_of::<Slot>());
         self.bytes + full + self.pages.last().map_or(0, of_vector) + of_vector(&self.pages)
     }
 
@@ -162,11 +225,11 @@ impl Longs {
         while steps > 0 {
             let Some(page) = self.pages.last_mut() else { break };
             match page.pop() {
-                Some(Slot::Used(block)) => {
-                    self.bytes -= allocated(block.len());
+                Some(Slot::Free(_)) => {}
+                Some(slot) => {
+                    self.bytes -= slot.heap();
                     steps -= 1;
                 }
-                Some(Slot::Free(_)) => {}
                 None => {
                     self.pages.pop();
                     steps -= 1;
@@ -179,5 +242,27 @@ impl Longs {
     /// Returns whether no page is left.
     pub(crate) fn is_dismantled(&self) -> bool {
         self.pages.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_takes_little_more_than_the_blocks_of_its_key_and_value_would() {
+        let mut longs = Longs::new();
+        for (key, value) in [(36, 300), (36, 1000), (36, 4096), (500, 0), (1025, 0), (5000, 2048)] {
+            let (key, value) = (vec![255; key], vec![7; value]);
+            let number = longs.insert(keyed_hash(1, &key), &key, &value);
+            assert_eq!(
+                (longs.get(number), longs.hash(number, 1)),
+                ((&key[..], &value[..]), keyed_hash(1, &key))
+            );
+            assert!(longs.bytes() <= allocated(key.len()) + allocated(value.len()) + 32);
+            longs.replace(number, keyed_hash(1, &key), &key, &[8; 2040]);
+            assert_eq!(longs.get(number), (&key[..], &[8; 2040][..]));
+            longs.remove(number);
+        }
     }
 }

@@ -143,7 +143,7 @@ impl Hash {
             }
         };
         let is_too_large = match (self.flat_bytes(), &*self) {
-            (Some(bytes), _) => !flat::fits(self.len(), bytes, 0, limits.listpack_entries),
+            (Some(bytes), _) => !flat::fits(self.len(), bytes, 0, flat::MOST_BYTES, limits.listpack_entries),
             (None, Hash::Large(_)) => false,
             (None, _) => self.len() > limits.listpack_entries,
         };
@@ -299,7 +299,7 @@ impl Hash {
     /// Gives the hash the encoding "hashtable", before so many `fields` are set, whose strings have up to `longest` bytes.
     fn become_hashtable(&mut self, fields: usize, longest: usize, limits: &Limits) {
         if matches!(self, Hash::Large(_))
-            || !flat::fits(fields.max(self.len()), &[], longest, limits.listpack_entries)
+            || !flat::fits(fields.max(self.len()), &[], longest, flat::MOST_BYTES, limits.listpack_entries)
         {
             return self.enlarge(limits);
         }

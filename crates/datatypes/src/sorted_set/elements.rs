@@ -67,7 +67,7 @@ impl Elements {
     fn hash_of(&self, name: Name) -> Hash {
         match name {
             Name::Inline(member) => self.hash(member),
-            Name::Long(number) => Hash::new(self.longs.hash(number)),
+            Name::Long(number) => Hash::new(self.longs.hash(number, self.seed)),
         }
     }
 

@@ -107,21 +107,28 @@ impl<V> IdMap<V> {
     /// Inserts a new id at its place in the chunk that takes it.
     fn insert_new(&mut self, at: usize, id: StreamId, value: V) {
         let (_, chunk) = self.chunks.range_mut(..=id).next_back().expect("the caller found the chunk");
-        if chunk.len() < CHUNK {
-            let before = of_vector(chunk);
-            chunk.insert(at, (id, value));
-            self.heap += of_vector(chunk) - before;
-            self.len += 1;
-        } else if at == CHUNK {
-            self.add_chunk(id, vec![(id, value)]);
-        } else {
-            let mut upper = chunk.split_off(CHUNK / 2);
-            let key = upper[0].0;
-            let half = if at <= CHUNK / 2 { &mut *chunk } else { &mut upper };
-            half.insert(at - if at <= CHUNK / 2 { 0 } else { CHUNK / 2 }, (id, value));
-            self.heap += of_vector(&upper);
+        if at == CHUNK {
+            return self.add_chunk(id, vec![(id, value)]);
+        }
+        self.heap -= of_vector(chunk);
+        let mut upper = chunk.split_off(if chunk.len() < CHUNK { chunk.len() } else { CHUNK / 2 });
+        let (part, at) = match at.checked_sub(chunk.len()) {
+            Some(at @ 1..) => (&mut upper, at),
+            _ => (&mut *chunk, at),
+        };
+        if part.len() == part.capacity() {
+            // Ids in order will fill the chunk, but others may not.
+            let more = if at == part.len() { part.len() } else { part.len() / 4 };
+            part.reserve_exact(more.clamp(1, CHUNK - part.len()));
+        }
+        part.insert(at, (id, value));
+        if !upper.is_empty() {
+            chunk.shrink_to_fit();
+        }
+        self.heap += of_vector(chunk) + of_vector(&upper);
+        self.len += 1;
+        if let Some(&(key, _)) = upper.first() {
             self.chunks.insert(key, upper);
-            self.len += 1;
         }
     }
 

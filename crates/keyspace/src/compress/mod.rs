@@ -181,7 +181,7 @@ impl Keyspace {
             self.learner().ask();
         }
         self.compression.policy.set_room(if source == Source::Load && is_on { Room::Tight } else { room });
-        if has_loaded {
+        if has_loaded || has_got_copies && is_on && room == Room::Full {
             self.look_at_learner();
         }
         self.look_at_dictionary();

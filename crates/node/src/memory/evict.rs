@@ -52,6 +52,8 @@ const UNTOLD: i64 = 64;
 /// bytes.
 const LEEWAY: i64 = 32;
 const LEEWAY_BYTES: i64 = 4 << 20;
+/// Copies come so fast that they may exceed the limit by so many bytes before compression has learned from them.
+const COPIES_AHEAD: i64 = 64 << 20;
 /// A core looks at its victims between two ticks when its keys have grown by one of so many parts.
 const GROWN: i64 = 8;
 /// The node is near its limit when less than one of so many parts is free.
@@ -338,7 +340,8 @@ impl Eviction {
         if replication.is_replica && (is_copy || engine.config().replica_ignore_maxmemory()) {
             return Room::ACCEPT;
         }
-        if engine.keyspace.may_compress_more() && self.overrun(used, limit) <= 0 {
+        let awaits_dictionary = excess <= COPIES_AHEAD && engine.keyspace.is_filled_by_copies();
+        if engine.keyspace.may_compress_more() && (self.overrun(used, limit) <= 0 || awaits_dictionary) {
             self.leave_to_others(used);
             return Room::ACCEPT;
         }
