@@ -236,7 +236,7 @@ test-long: compiler $(if $(ONLY),,model) ## Run the seeds of the simulator, its 
 	@scripts/run-tests.sh -p ringslot-sim -p ringslot-config --tests -- $(ONLY)
 
 .PHONY: test-all
-test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,test-epoll $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
+test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,test-epoll test-compressed $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
 test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded))
 test-all: ## Add test-long, and the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)

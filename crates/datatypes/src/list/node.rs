@@ -192,6 +192,9 @@ impl Node {
 
     pub fn replace(&mut self, pos: Pos, value: &[u8]) {
         self.close_room();
+        let more = listpack::entry_size(value)
+            .saturating_sub(self.listpack().get(pos).with_bytes(listpack::entry_size));
+        self.bytes.reserve_exact(more);
         listpack::replace(&mut self.bytes, pos, value);
         self.give_back(0);
     }

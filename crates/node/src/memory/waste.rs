@@ -17,6 +17,8 @@ use engine::Engine;
 pub(crate) const PROCESS_BYTES: i64 = 64 << 20;
 /// What each further core adds to that: its stack, its buffers and its partly used pages.
 const CORE_BYTES: i64 = 1 << 20;
+/// What the process may gain after its start without any waste: buffers, and the pages of the program.
+const LATER_BYTES: i64 = 8 << 20;
 /// Much is wasted when more than this part of the used memory comes on top of it.
 const MUCH: i64 = 16;
 /// A core looks at the process when it has vacated this part of its share of `maxmemory`, and at least so many bytes.
@@ -42,6 +44,8 @@ pub(crate) struct Waste {
     is_urgent: bool,
     /// Bytes of the process that `maxmemory` does not count, such as the replication backlog.
     uncounted: i64,
+    /// What the process took beside its keys and clients at the first look.
+    at_start: Option<i64>,
     /// The fewest bytes that were wasted since the waste has last grown, and the looks that have acted since then.
     lowest: i64,
     looks: u64,
@@ -55,6 +59,7 @@ impl Waste {
     /// Notes that the process takes `resident` bytes. The cores use `used` of them, and `maxmemory` leaves out `uncounted`.
     pub fn handle_resident(&mut self, resident: i64, used: i64, uncounted: i64, engine: &mut Engine) {
         self.uncounted = uncounted;
+        self.at_start.get_or_insert((resident - used).max(0));
         if self.look(resident, used, engine) {
             self.act(self.looks.is_power_of_two() || self.looks.is_multiple_of(ASK_EVERY), engine);
         }
@@ -87,12 +92,16 @@ impl Waste {
     /// Judges the size of the process, and returns whether it wastes much.
     fn look(&mut self, resident: i64, used: i64, engine: &mut Engine) -> bool {
         let limit = engine.settings().maxmemory as i64;
-        let for_data = resident - PROCESS_BYTES - bytes_of_further_cores(engine.keyspace.setup().cores);
-        let wasted = for_data - used;
+        let of_process = PROCESS_BYTES + bytes_of_further_cores(engine.keyspace.setup().cores);
+        let is_costly = limit != 0 && resident - of_process - used > used / MUCH;
+        self.is_urgent = is_costly && resident - of_process - self.uncounted > limit;
+        engine.keyspace.set_thrifty(is_costly);
+        // The allowance for the process would hide waste that is as large as the data of a small node.
+        let unavoidable =
+            self.at_start.map_or(of_process, |bytes| of_process.min(bytes + LATER_BYTES + self.uncounted));
+        let wasted = resident - unavoidable - used;
         let is_much = wasted > used / MUCH;
-        self.is_urgent = is_much && limit != 0 && for_data - self.uncounted > limit;
         (self.lowest, self.vacated) = (self.lowest.min(wasted), 0);
-        engine.keyspace.set_thrifty(is_much && limit != 0);
         if is_much && wasted - self.lowest > used / (2 * MUCH) {
             (self.lowest, self.looks) = (wasted, 0);
             engine.keyspace.expect_sparse_pages();
