@@ -55,7 +55,7 @@ const PAGE: usize = 256;
 /// A bucket is split when the buckets have more entries than this on average.
 const ENTRIES_SPLIT: usize = 20;
 /// A bucket is also split when the buckets have more bytes than this on average.
-const BYTES_SPLIT: usize = 800;
+const BYTES_SPLIT: usize = 1100;
 /// Buckets are joined when both averages are below so many eighths of these limits.
 const JOIN_EIGHTHS: usize = 5;
 /// Two buckets with more entries than this are not joined. When the entries that a scan shows are removed, the buckets

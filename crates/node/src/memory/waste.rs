@@ -42,6 +42,8 @@ pub(crate) fn bytes_of_further_cores(cores: u8) -> i64 {
 pub(crate) struct Waste {
     /// Whether rule 3 holds.
     is_urgent: bool,
+    /// Whether much is wasted even beyond the allowance for the process, on a node with a limit.
+    is_costly: bool,
     /// Bytes of the process that `maxmemory` does not count, such as the replication backlog.
     uncounted: i64,
     /// What the process took beside its keys and clients at the first look.
@@ -59,7 +61,7 @@ impl Waste {
     /// Notes that the process takes `resident` bytes. The cores use `used` of them, and `maxmemory` leaves out `uncounted`.
     pub fn handle_resident(&mut self, resident: i64, used: i64, uncounted: i64, engine: &mut Engine) {
         self.uncounted = uncounted;
-        self.at_start.get_or_insert((resident - used).max(0));
+        self.at_start = self.at_start.or((resident > used).then_some(resident - used));
         if self.look(resident, used, engine) {
             self.act(self.looks.is_power_of_two() || self.looks.is_multiple_of(ASK_EVERY), engine);
         }
@@ -83,7 +85,7 @@ impl Waste {
     /// Rule 4: looks at the process at a tick. The cores use `used` bytes, and buffers take so many `excused` bytes beside these.
     pub fn handle_tight(&mut self, used: i64, excused: i64, engine: &mut Engine) {
         let resident = (engine.facts().node.shell.resident_bytes)() as i64;
-        if self.look(resident - excused, used, engine) {
+        if self.look(resident - excused, used, engine) && self.is_costly {
             self.act(true, engine);
             self.owed = self.owed.max(used as usize);
         }
@@ -93,9 +95,9 @@ impl Waste {
     fn look(&mut self, resident: i64, used: i64, engine: &mut Engine) -> bool {
         let limit = engine.settings().maxmemory as i64;
         let of_process = PROCESS_BYTES + bytes_of_further_cores(engine.keyspace.setup().cores);
-        let is_costly = limit != 0 && resident - of_process - used > used / MUCH;
-        self.is_urgent = is_costly && resident - of_process - self.uncounted > limit;
-        engine.keyspace.set_thrifty(is_costly);
+        self.is_costly = limit != 0 && resident - of_process - used > used / MUCH;
+        self.is_urgent = self.is_costly && resident - of_process - self.uncounted > limit;
+        engine.keyspace.set_thrifty(self.is_costly);
         // The allowance for the process would hide waste that is as large as the data of a small node.
         let unavoidable =
             self.at_start.map_or(of_process, |bytes| of_process.min(bytes + LATER_BYTES + self.uncounted));
