@@ -443,7 +443,7 @@ bench-python:
 bench-cores: ## Measure throughput and latency by the number of cores; for a large machine [BENCH_ARGS]
 	@$(MAKE) --no-print-directory bench BENCH_ARGS="scaling $(BENCH_ARGS)"
 
-# Lua, AWS-LC and mimalloc are C.
+# Lua, AWS-LC, mimalloc and zstd are C.
 .PHONY: compiler
 compiler:
 	@if ! command -v cargo >/dev/null; then
