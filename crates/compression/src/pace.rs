@@ -1,6 +1,6 @@
 //! How much of a core's time the walk over its values gets.
 //!
-//! 1. It gets a part of what the clients leave, and a twentieth at least. It takes that in short slices, one in each turn.
+//! 1. It gets a part of what the clients leave, and a fortieth at least. It takes that in short slices, one in each turn.
 //! 2. Where memory is tight, the writes pay for it as well, so that it frees memory faster than they take it.
 //! 3. While the node would have to evict keys or to refuse writes, it takes long slices.
 
@@ -25,7 +25,7 @@ impl Pace {
     /// Takes a tick. The core was busy for this part of the last second.
     pub fn handle_tick(&mut self, now_ms: u64, load: f64) {
         let passed_ms = now_ms.abs_diff(std::mem::replace(&mut self.tick_ms, now_ms));
-        let ns_in_a_ms = (((0.8 - load) / 2.0).max(0.05) * 1e6) as u64;
+        let ns_in_a_ms = (((0.8 - load) / 2.0).max(0.025) * 1e6) as u64;
         self.credit_ns = (self.credit_ns + passed_ms.min(KEPT_MS) * ns_in_a_ms).min(KEPT_MS * ns_in_a_ms);
     }
 
@@ -72,6 +72,6 @@ mod tests {
 
     #[test]
     fn a_busy_core_gives_little_time_unless_its_writes_need_the_memory() {
-        assert_eq!([share(0.0, 0), share(1.0, 0), share(1.0, 50_000_000)], [400, 50, 600]);
+        assert_eq!([share(0.0, 0), share(1.0, 0), share(1.0, 50_000_000)], [400, 25, 600]);
     }
 }

@@ -5,7 +5,8 @@
 //!                   '--- read often ---+--> hot <--- read often, and the node has room ---'
 //! ```
 //!
-//! 1. The hottest values stay plain, within an *allowance*: a tenth of the values' plain size.
+//! 1. The hottest values stay plain, within an *allowance*: a tenth of the values' plain size. A busy core with ample room
+//!    has more use for time than for memory, and allows a third.
 //! 2. Where memory is tight, a value is compressed as soon as it is written, and the allowance is a tenth of their stored size.
 //! 3. Before a node first evicts a key or refuses a write, its hot values are compressed, too.
 //! 4. Reads make a node grow only if it has ample room, or evicts keys anyway.
@@ -16,11 +17,13 @@ const LEAST_ALLOWANCE: usize = 128 << 10;
 const SMALL_ALLOWANCE: usize = 2 << 20;
 /// The bytes that stay plain at the two ends of a list or a stream that is in use, about.
 const ENDS: usize = 16 << 10;
-/// A value that is less hot is never hot enough: this takes some five uses.
-const LEAST_HOT: u8 = 4;
+/// A value that is less hot is never hot enough: this takes some three uses.
+const LEAST_HOT: u8 = 3;
 /// A plain value stays hot although it is so much below the threshold.
 const HYSTERESIS: u8 = 2;
 const LEVELS: usize = 16;
+/// A core is busy from this load on.
+const BUSY: f64 = 0.6;
 
 /// What the operator has asked for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -183,6 +186,7 @@ struct Tally {
     has_plain: bool,
     /// Whether a further round may come to another verdict.
     has_unfinished: bool,
+    was_busy: bool,
 }
 
 /// The policy of one core.
@@ -225,6 +229,11 @@ impl Policy {
         }
     }
 
+    /// Takes a tick. The core was busy for this part of the last second. That counts until the end of the next round.
+    pub fn handle_load(&mut self, load: f64) {
+        self.this.was_busy |= load > BUSY;
+    }
+
     /// Returns whether values are compressed when they are written.
     #[inline]
     pub fn is_eager(&self) -> bool {
@@ -257,7 +266,8 @@ impl Policy {
 
     /// Begins a round. It will see all values that are there by now.
     pub fn begin_round(&mut self) {
-        let Tally { has_plain, has_unfinished, admitted, .. } = std::mem::take(&mut self.this);
+        let Tally { has_plain, has_unfinished, admitted, was_busy, .. } = std::mem::take(&mut self.this);
+        self.this.was_busy = was_busy;
         self.last.has_plain |= has_plain;
         self.last.has_unfinished |= has_unfinished;
         self.last.admitted += admitted;
@@ -272,6 +282,7 @@ impl Policy {
     fn choose_threshold(&mut self) {
         self.allowance = match self.room {
             _ if self.settings.is_test || !self.settings.of_values => 0,
+            Room::Ample if self.last.was_busy => (self.last.plain / 3).max(SMALL_ALLOWANCE),
             Room::Ample | Room::Scarce => (self.last.plain / 10).max(SMALL_ALLOWANCE),
             Room::Tight | Room::Evicting => (self.last.stored / 10).max(LEAST_ALLOWANCE),
             Room::Full => LEAST_ALLOWANCE,
@@ -446,6 +457,21 @@ mod tests {
         assert!(met < Some(0.25) && (5_000..15_000).contains(&values.plain()), "{met:?}, {}", values.plain());
         (0..6).for_each(|_| values.round());
         assert_eq!((values.plain(), values.policy.wants_round()), (0, false));
+    }
+
+    #[test]
+    fn a_busy_core_keeps_more_values_plain_while_it_has_ample_room() {
+        let mut values = Values::new(100_000);
+        let mut plain_at = |load, room| {
+            values.policy.set_room(room);
+            for _ in 0..6 {
+                values.policy.handle_load(load);
+                values.read(1_000_000);
+            }
+            values.plain()
+        };
+        assert!((20_000..50_000).contains(&plain_at(1.0, Room::Ample)));
+        assert!(plain_at(1.0, Room::Scarce) <= 15_000 && plain_at(0.3, Room::Ample) <= 15_000);
     }
 
     #[test]

@@ -81,6 +81,7 @@ impl Keyspace {
     /// Takes a tick. The core was busy for this part of the last second.
     pub fn handle_compression_tick(&mut self, now_ms: u64, load: f64) {
         self.compression.walk.pace.handle_tick(now_ms, load);
+        self.compression.policy.handle_load(load);
         self.compression.walk.now_ms = now_ms;
         self.look_at_learner();
     }
