@@ -278,6 +278,7 @@ impl Keyspace {
     #[inline]
     pub fn compress_after_command(&mut self) {
         if self.compression.is_active {
+            self.compression.walk.handle_command();
             self.compress_written(usize::from(!self.compression.policy.settings().is_test));
         }
     }

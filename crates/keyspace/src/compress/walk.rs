@@ -72,6 +72,12 @@ impl Walk {
         self.is_hurried = true;
     }
 
+    /// Notes that a command has run.
+    #[inline]
+    pub fn handle_command(&mut self) {
+        self.pace.handle_command();
+    }
+
     pub fn has_met_tags(&self) -> bool {
         self.has_met_tags || self.round.as_ref().is_some_and(|round| round.has_met_tags)
     }
@@ -80,7 +86,7 @@ impl Walk {
 impl Keyspace {
     /// Takes a tick. The core was busy for this part of the last second.
     pub fn handle_compression_tick(&mut self, now_ms: u64, load: f64) {
-        self.compression.walk.pace.handle_tick(now_ms, load);
+        self.compression.walk.pace.handle_tick(now_ms);
         self.compression.policy.handle_load(load);
         self.compression.walk.now_ms = now_ms;
         self.look_at_learner();
@@ -130,10 +136,14 @@ impl Keyspace {
             walk.pace.handle_growth((before - walk.used_then).max(0) as u64);
         }
         walk.used_then = before;
+        walk.pace.handle_turn();
         // A test gets a step in each turn, also where no time passes.
         let budget_ns = walk.pace.budget_ns(is_hurried).max(if is_test { TEST_NS } else { 0 });
         if budget_ns == 0 {
-            return Stepped::default();
+            return Stepped {
+                has_more: walk.round.is_some() && walk.pace.has_time_left(false),
+                has_freed_much: false,
+            };
         }
         let Some(mut round) = walk.round.take().or_else(|| self.begin_round(is_needed && room.is_tight()))
         else {
@@ -145,7 +155,7 @@ impl Keyspace {
         let (after, walk) = (self.own_memory(), &mut self.compression.walk);
         walk.pace.handle_spent((self.compression.compressor.cost_ns - begun_ns).max(TABLE_NS));
         (walk.used_then, walk.freed) = (after, walk.freed + before - after);
-        let has_more = walk.pace.budget_ns(is_hurried) > 0;
+        let has_more = walk.pace.has_time_left(is_hurried);
         if !is_over {
             walk.round = Some(round);
             return Stepped { has_more, has_freed_much: false };
