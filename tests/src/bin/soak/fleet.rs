@@ -80,7 +80,7 @@ impl Fleet {
             .env("LD_PRELOAD", &preload::compile(preload::SICK_DISK, dir))
             .with("min-active-cores", "1")
             .with("random-active-cores", "yes")
-            .with("value-compression", "yes")
+            .with("value-compression", if setting == Setting::Sync { "no" } else { "yes" })
             .with("appendonly", "yes")
             .with("auto-aof-rewrite-min-size", &AOF_BYTES.to_string())
             .with("save", "3600 1")
