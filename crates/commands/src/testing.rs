@@ -29,7 +29,8 @@ pub const NOW_MS: u64 = 1_000_000_000_000;
 /// A node with one core and one client.
 pub struct TestNode {
     keyspace: Keyspace,
-    session: Session,
+    /// The session of the client.
+    pub session: Session,
     config: Arc<Config>,
     facts: CoreFacts,
     effects: Effects,

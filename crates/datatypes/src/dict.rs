@@ -346,7 +346,8 @@ impl Dict {
             told += bucket.count();
             visited += 1;
             // Empty buckets take time, too.
-            if told >= count || visited >= count.max(1).saturating_mul(10) {
+            let is_enough = told >= count || visited >= count.max(1).saturating_mul(10);
+            if is_enough && place.trailing_zeros() >= crate::SCAN_GRAIN_BITS {
                 break;
             }
         }

@@ -1,7 +1,7 @@
 //! The cursor of SCAN: the place at which an iteration goes on.
 //!
 //! ```text
-//!     slot (14 bits) << 38 | next hash prefix (38 bits)       below 2^53; 0 is the start and the end
+//!     slot (14 bits) << 38 | next hash prefix (38 bits)       0 is the start and the end
 //! ```
 //!
 //! The keys of a slot are visited in the order of the top 38 bits of their hash, and all keys with
@@ -22,13 +22,16 @@ impl Cursor {
     /// The start of an iteration. As a result, it means the end.
     pub const START: Cursor = Cursor(0);
 
-    /// Makes a cursor from the number that a client sent. Every number is valid: past the last slot
+    /// How many bits a cursor has.
+    pub const BITS: u32 = SLOTS.ilog2() + PREFIX_BITS;
+
+    /// Makes a cursor from its number. Every number is valid: past the last slot
     /// there are no keys.
     pub const fn new(number: u64) -> Cursor {
         Cursor(number)
     }
 
-    /// Returns the number to send to a client.
+    /// Returns the number of the cursor.
     pub const fn get(self) -> u64 {
         self.0
     }

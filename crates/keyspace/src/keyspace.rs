@@ -721,6 +721,24 @@ impl Keyspace {
         end
     }
 
+    /// Goes on with an iteration up to the next cursor whose lowest `bits` are 0, and returns that one.
+    pub fn round_up(&self, db: u16, cursor: Cursor, bits: u32, mut f: impl FnMut(Entry<'_>)) -> Cursor {
+        let (Some(slot), Some(Some(database))) = (cursor.slot(), self.databases.get(usize::from(db))) else {
+            return cursor;
+        };
+        let (seed, mut decompressed) = (self.setup.hash_seed, Decompressed::new(self.memory.node()));
+        let (mut at, end) = (cursor.prefix(), cursor.prefix().next_multiple_of(1 << bits));
+        while at < end {
+            at = database.slots[slot.index()].walk(&|key| hash(seed, key), at, 1, |hash, record| {
+                if Cursor::of(Place { slot, hash }).prefix() < end {
+                    f(decompressed.entry(record));
+                    decompressed.clear();
+                }
+            });
+        }
+        Cursor::within(slot, end)
+    }
+
     /// Returns a random key of a database, if it has any. The slot is drawn by its number of keys, then a key in it.
     pub fn random(&self, db: u16, random: &mut dyn FnMut() -> u64) -> Option<Entry<'_>> {
         let database = self.databases[usize::from(db)].as_ref().filter(|database| database.keys > 0)?;

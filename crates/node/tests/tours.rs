@@ -35,7 +35,7 @@ fn each_core_logs_the_keys_that_a_visit_finds_expired() {
 fn a_cursor_of_scan_means_the_same_in_a_script_and_in_a_transaction() {
     let mut node = Node::new(3);
     (0..300).for_each(|number| drop(node.ask(0, &["SET", &format!("key:{number}"), "v"])));
-    for cursor in ["0".to_owned(), (5000_u64 << 38).to_string(), (16_300_u64 << 38).to_string()] {
+    for cursor in ["0".to_owned(), (5000 << 17 | 1).to_string(), (16_300 << 17 | 1).to_string()] {
         let words = ["SCAN", &cursor, "COUNT", "150"];
         let plain = node.ask(1, &words);
         assert_eq!(

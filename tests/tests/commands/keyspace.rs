@@ -85,7 +85,7 @@ fn scan_all(client: &mut Client, count: &str) -> HashSet<String> {
         found.extend(keys.items().iter().map(Value::text));
         cursor = next.text();
         // Some JavaScript clients read cursors as numbers.
-        assert!(cursor.parse::<u64>().expect("a cursor is a number") < 1 << 53, "cursor {cursor}");
+        assert!(cursor.parse::<i32>().is_ok(), "cursor {cursor}");
         if cursor == "0" {
             return found;
         }

@@ -9,8 +9,8 @@
 //!                   -> the slice's slots end?  on to the next slice;  no slot left?  0
 //! ```
 //!
-//! 1. If the slot of the cursor is lent at the moment, the step finds nothing and returns the same cursor. At the
-//!    start of slot 0 the cursor would be 0, which ends the iteration, so [`START_AGAIN`] stands for it.
+//! 1. If the slot of the cursor is lent at the moment, the step finds nothing and returns the same cursor. The client gets
+//!    a shorter number for it (`scan/stamp.rs`), which is 0 only at the end.
 //! 2. Expired keys are not shown, and are removed, as by any command that finds them.
 //! 3. If only the keys of one slot can match the pattern, no other slot is looked at.
 //! 4. A core that has all keys, for a script or a transaction, keeps that order. So a cursor means the same there.
@@ -71,14 +71,13 @@ pub const TABLE: &[Command] = &[
     .tips(&["nondeterministic_output", "request_policy:special", "response_policy:special"]),
 ];
 
-/// The first number that is not a place in any slot. It is below 2^53, so every client can represent it.
-const START_AGAIN: u64 = 1 << 52;
-
 /// SCAN cursor [MATCH pattern] [COUNT n] [TYPE type], on one core. Continues the step in `gathered.scan`, and adds
 /// the keys that it finds to `gathered.rows` as finished RESP.
 fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     let stamp = Stamp::of(visit.session, visit.facts);
-    let (Some(start), Ok(filter)) = (read_cursor(args.get(1), stamp), Filter::read(args)) else { return };
+    let start = collection::read_cursor(args.get(1)).map(|number| stamp.read_scan(number));
+    let (Some(start), Ok(filter)) = (start, Filter::read(args)) else { return };
+    let filter = Filter { lost_bits: stamp.lost_bits(), ..filter };
     // A cursor in another slot is from an iteration with another pattern, and goes on as that would (rule 3).
     let only = filter.only_slot().filter(|&only| start == Cursor::START || start.slot() == Some(only));
     let step = gathered.scan.get_or_insert(ScanStep {
@@ -119,8 +118,6 @@ fn scan_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
             if is_hidden { None } else { filter.scan_slot(&mut visit.keys(), cursor, &mut left, &mut found) };
         cursor = within.unwrap_or_else(|| from(visit, slot::home_of(slot, cores), slot.get() + 1));
         ended = cursor == Cursor::START;
-        // A step must not end where the client would take it up again.
-        left += usize::from(left == 0 && !ended && stamp.take(stamp.put(cursor.get())) == start.get());
         over = ended || left == 0;
     }
     // A cursor beyond the last slot has nothing behind it.
@@ -150,21 +147,10 @@ fn next_slot(visit: &Visit, home: u8, mut from: u16) -> Option<Slot> {
     }
 }
 
-fn scan_reply(cx: &mut Exec, args: Args, gathered: Gathered, reply: &mut Reply) -> Outcome {
-    let stamp = Stamp::of(cx.session, cx.facts);
-    let cursor = gathered.scan.map_or(Cursor::START, |step| step.cursor);
-    // If the first slot is lent, the step saw nothing in it, although it may have keys. That does not end the
-    // iteration.
-    let stuck = cursor == Cursor::START
-        && read_cursor(args.get(1), stamp) == Some(Cursor::START)
-        && gathered.scan.is_some_and(|step| step.left > 0 && !step.ended);
-    let next = match cursor.slot() {
-        _ if stuck => START_AGAIN,
-        Some(_) => cursor.get(),
-        None => 0,
-    };
+fn scan_reply(cx: &mut Exec, _: Args, gathered: Gathered, reply: &mut Reply) -> Outcome {
+    let (stamp, step) = (Stamp::of(cx.session, cx.facts), gathered.scan.filter(|step| !step.ended));
     reply.array(2);
-    reply.bulk_integer(stamp.put(next) as i64);
+    reply.bulk_integer(step.map_or(0, |step| stamp.write_scan(step.cursor)) as i64);
     write_keys(&gathered, reply);
     Ok(())
 }
@@ -197,11 +183,6 @@ fn write_keys(gathered: &Gathered, reply: &mut Reply) {
     gathered.rows.iter().for_each(|keys| reply.raw(keys));
 }
 
-fn read_cursor(text: &[u8], stamp: Stamp) -> Option<Cursor> {
-    let number = stamp.take(collection::read_cursor(text)?);
-    Some(if number == START_AGAIN { Cursor::START } else { Cursor::new(number) })
-}
-
 /// A key that the iteration finds.
 enum Candidate<'a> {
     /// The key matches the filter.
@@ -217,10 +198,12 @@ pub(crate) struct Filter<'a> {
     pattern: Option<&'a [u8]>,
     type_name: Option<&'a [u8]>,
     count: usize,
+    /// A step within a slot ends only at a cursor of which so many low bits are 0.
+    lost_bits: u32,
 }
 
 impl<'a> Filter<'a> {
-    const DEFAULT: Filter<'static> = Filter { pattern: None, type_name: None, count: 10 };
+    const DEFAULT: Filter<'static> = Filter { pattern: None, type_name: None, count: 10, lost_bits: 0 };
 
     /// Returns the filter of keys that match a pattern.
     pub(crate) fn matching(pattern: &'a [u8]) -> Filter<'a> {
@@ -294,13 +277,15 @@ impl<'a> Filter<'a> {
     ) -> Cursor {
         let (db, now_ms, shows_expired) = (keys.db(), keys.now_ms(), keys.shows_expired());
         let is_live = |entry: &Entry| shows_expired || entry.expiry().is_none_or(|at| at >= now_ms);
-        keys.keyspace().scan(db, cursor, slots, budget, |entry| {
+        let mut show = |entry: Entry<'_>| {
             f(match (self.matches(&entry), is_live(&entry)) {
                 (true, true) if self.has_type(&entry) => Candidate::Matching(entry.key()),
                 (true, false) => Candidate::Expired(entry.key()),
                 _ => Candidate::Other,
             })
-        })
+        };
+        let next = keys.keyspace().scan(db, cursor, slots, budget, &mut show);
+        keys.keyspace().round_up(db, next, self.lost_bits, show)
     }
 
     pub(crate) fn matches(&self, entry: &Entry) -> bool {
@@ -315,7 +300,7 @@ impl<'a> Filter<'a> {
 /// KEYS pattern, on one core: adds its keys as finished RESP, in one row.
 fn keys_here(visit: &mut Visit, args: Args, gathered: &mut Gathered) {
     let pattern = Some(args.get(1)).filter(|pattern| *pattern != b"*");
-    let filter = Filter { pattern, type_name: None, count: 0 };
+    let filter = Filter { pattern, ..Filter::DEFAULT };
     let (mut found, hiding) = (Found::new(), visit.hiding());
     if hiding.is_some() && visit.access.expired == keyspace::Expired::Remove {
         // Only the source of an import lets its keys expire.

@@ -24,6 +24,7 @@
 use super::leaves::LeafId;
 use crate::footprint::allocated;
 use crate::gather::Gathering;
+use crate::SCAN_GRAIN_BITS;
 
 /// The bits of a hash that a cell has. With a hundred million members, every second look-up reads a record in vain.
 const HASH_BITS: u32 = 27;
@@ -245,27 +246,27 @@ impl Index {
     }
 
     /// Adds the addresses of about `count` members from a cursor on to `found`, and returns the cursor at which to go on, which
-    /// is zero at the end. Members with the same hash come together.
+    /// is zero at the end. Members whose hashes differ only in the last [`SCAN_GRAIN_BITS`] come together.
     pub fn scan(&self, cursor: u64, count: usize, found: &mut Vec<Address>) -> u64 {
         let enough = found.len() + count.max(1);
-        let mut next = cursor;
-        for _ in 0..count.max(1).saturating_mul(10) {
-            // The walk ends here if it comes to many empty runs, which take time, too.
+        let (mut next, mut last, mut runs_left) = (cursor, None, count.max(1).saturating_mul(10));
+        // The walk also ends if it comes to many empty runs, which take time, too.
+        while runs_left > 0 || next.trailing_zeros() < SCAN_GRAIN_BITS {
             let Ok(hash) = u32::try_from(next) else { break };
             let hash = Hash::new(u64::from(hash) << 32);
             let own = self.run_of(hash);
             let (run, depth) = (self.run(own), self.depth(own));
-            let mut last = None;
             for &cell in &run[place_of(run, depth, hash)..] {
-                let hash = hash_of(cell);
-                if found.len() >= enough && last != Some(hash) {
-                    return u64::from(hash.0);
+                let grain = hash_of(cell).0 >> SCAN_GRAIN_BITS;
+                if found.len() >= enough && last != Some(grain) {
+                    return u64::from(grain << SCAN_GRAIN_BITS);
                 }
-                last = Some(hash);
+                last = Some(grain);
                 found.push(address_of(cell));
             }
             let width = 1 << (32 - depth);
             next = (next & !(width - 1)) + width;
+            runs_left = runs_left.saturating_sub(1);
         }
         if next >> 32 == 0 {
             next

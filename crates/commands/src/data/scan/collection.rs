@@ -80,7 +80,7 @@ pub(super) fn count(text: &[u8]) -> Result<usize, CommandError> {
 pub(crate) fn begin(cx: &Exec<'_>, args: Args<'_>) -> Result<(u64, Page), CommandError> {
     let (stamp, number) = (Stamp::of(cx.session, cx.facts), read_cursor(args.get(2)));
     let page = Page { elements: Reply::new(Protocol::Resp2), count: 0, stamp };
-    Ok((stamp.take_from_behind(number.ok_or(CommandError::InvalidCursor)?), page))
+    Ok((stamp.read_collection(number.ok_or(CommandError::InvalidCursor)?), page))
 }
 
 /// Reads a number as C's `strtoul` does, except that leading blanks are refused, as in Redis.
@@ -117,7 +117,7 @@ impl Page {
     /// Writes the reply: the cursor for the next step, and what was found.
     pub fn answer(mut self, next: u64, reply: &mut Reply) {
         reply.array(2);
-        reply.bulk(self.stamp.put_behind(next).to_string().as_bytes());
+        reply.bulk(self.stamp.write_collection(next).to_string().as_bytes());
         reply.array(self.count);
         reply.append(self.elements.take_segments());
     }
@@ -200,9 +200,9 @@ mod tests {
         page.push(b"a");
         page.push(b"");
         let mut reply = Reply::new(Protocol::Resp3);
-        page.answer(u64::MAX, &mut reply);
+        page.answer(1 << 31, &mut reply);
         empty().answer(0, &mut reply);
-        let expected: &[u8] = b"*2\r\n$20\r\n18446744073709551615\r\n*2\r\n$1\r\na\r\n$0\r\n\r\n\
+        let expected: &[u8] = b"*2\r\n$10\r\n1073743871\r\n*2\r\n$1\r\na\r\n$0\r\n\r\n\
             *2\r\n$1\r\n0\r\n*0\r\n";
         assert_eq!(reply.to_vec(), expected);
     }

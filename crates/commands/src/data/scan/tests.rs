@@ -59,7 +59,7 @@ fn iterate(node: &mut TestNode, options: &str) -> BTreeMap<String, usize> {
         if cursor == "0" {
             break;
         }
-        assert!(cursor.parse::<u64>().expect("a number") < 1 << 53);
+        assert!(cursor.parse::<i32>().is_ok(), "{cursor}");
     }
     seen
 }
@@ -79,6 +79,31 @@ fn every_key_is_returned_once() {
     let some = iterate(&mut node, "MATCH key:4?9 COUNT 3");
     assert_eq!(some.len(), 10);
     assert_eq!(node.run("KEYS key:4?9").split(' ').filter(|part| part.starts_with("key")).count(), 10);
+}
+
+/// In a large slot or collection, several elements share the bits that a cursor has.
+#[test]
+fn short_cursors_neither_miss_nor_repeat() {
+    let mut node = TestNode::new();
+    for i in 0..20_000 {
+        node.run(&format!("SET {{one}}:{i} v"));
+    }
+    for is_plain in [false, true] {
+        node.session.is_plain = is_plain;
+        let seen = iterate(&mut node, "COUNT 1");
+        assert!(seen.len() == 20_000 && seen.values().all(|times| *times == 1));
+    }
+    for (add, scan) in [("HSET h m# v", "HSCAN h"), ("SADD s m#", "SSCAN s"), ("ZADD z 1 m#", "ZSCAN z")] {
+        (0..20_000).for_each(|i| node.check(&add.replace('#', &i.to_string()), ":1"));
+        let (mut cursor, mut members) = (0, Vec::new());
+        while cursor != 0 || members.is_empty() {
+            let reply = node.run(&format!("{scan} {cursor} COUNT 1"));
+            cursor = reply.split(' ').nth(2).and_then(|it| it.parse::<i32>().ok()).expect("a small cursor");
+            members.extend(reply.split(' ').filter(|word| word.starts_with('m')).map(String::from));
+        }
+        assert_eq!(members.len(), 20_000, "{scan}");
+        assert_eq!(std::collections::BTreeSet::from_iter(members).len(), 20_000, "{scan}");
+    }
 }
 
 #[test]
@@ -102,10 +127,10 @@ fn a_step_ends_with_the_slots_of_the_core() {
     }
     node.may_use_slot = |slot| slot.get() < 8192;
     let reply = node.run("SCAN 0 COUNT 1000");
-    assert!(reply.starts_with(&format!("*2 $16 {} *", 8192u64 << 38)), "{reply}");
+    assert!(reply.starts_with(&format!("*2 $10 {} *", 8192 << 17 | 1)), "{reply}");
     // The slot of the cursor is on another core or lent at the moment, so the same cursor comes
     // back.
-    node.check(&format!("SCAN {}", 8192u64 << 38), &format!("*2 $16 {} *0", 8192u64 << 38));
+    node.check(&format!("SCAN {}", 8192 << 17 | 1), &format!("*2 $10 {} *0", 8192 << 17 | 1));
 }
 
 #[test]
@@ -125,7 +150,7 @@ fn a_pattern_with_a_hash_tag_looks_at_one_slot() {
     assert!(node.run("KEYS {*ag}*").starts_with("*2 "));
     assert!(node.run("SCAN 0 MATCH {?ag}* COUNT 2000").starts_with("*2 $1 0 *2 "));
     node.may_use_slot = |slot| slot != Slot::MIN;
-    node.check("SCAN 0 MATCH {06S}*", "*2 $16 4503599627370496 *0");
+    node.check("SCAN 0 MATCH {06S}*", "*2 $1 1 *0");
 }
 
 /// Slot 0 begins at cursor 0, which must not be returned before the end.
@@ -134,7 +159,7 @@ fn an_iteration_that_cannot_start_does_not_end() {
     let mut node = TestNode::new();
     node.run("SET k v");
     node.may_use_slot = |slot| slot != Slot::MIN;
-    node.check("SCAN 0", "*2 $16 4503599627370496 *0");
+    node.check("SCAN 0", "*2 $1 1 *0");
     node.may_use_slot = |_| true;
-    node.check("SCAN 4503599627370496", "*2 $1 0 *1 $1 k");
+    node.check("SCAN 1", "*2 $1 0 *1 $1 k");
 }
