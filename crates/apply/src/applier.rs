@@ -614,8 +614,8 @@ impl Applier {
         match row.run {
             // One core runs everything, so the slots need not be computed.
             Run::Keys(_) if self.window.homes().are_all_at(0) => return any_slice,
-            // The command reads keys that other errands of the same window may be about to change.
-            Run::Keys(_) if row.reach.is_some() => return any_slice,
+            // The command uses keys that other errands of the same window may be about to change.
+            Run::Keys(_) if row.reach.is_some() || row.further.is_some() => return any_slice,
             Run::Keys(_) => {}
             Run::EveryCore(_) | Run::Script(_) => return Place::Everywhere,
             // FUNCTION DELETE

@@ -34,6 +34,7 @@ const FAMILIES: &[&[Command]] = &[
     data::json::TABLE,
     data::sketch::TABLE,
     data::search::TABLE,
+    data::time_series::TABLE,
     data::vector_set::TABLE,
     data::sort::TABLE,
     data::keys::TABLE,
@@ -84,7 +85,7 @@ pub fn acl_catalog() -> &'static acl::Catalog {
         let categories = Categories::NAMES.iter().map(|(category, name)| (*name, category.0));
         // Version 0.6 does not start with a rule that names these two, and may share the users of nodes with this one.
         acl::Catalog::new(TABLE.rows().map(entry).collect(), categories.collect())
-            .with_companions("cluster|syncslots", &["ft._part", "ft._purge"])
+            .with_companions("cluster|syncslots", &["ft._part", "ft._purge", "ts._part"])
     });
     &CATALOG
 }

@@ -18,4 +18,5 @@ pub(crate) mod sort;
 pub(crate) mod sorted_set;
 pub(crate) mod stream;
 pub(crate) mod string;
+pub(crate) mod time_series;
 pub(crate) mod vector_set;

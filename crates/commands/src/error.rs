@@ -34,6 +34,7 @@ mod sort;
 mod sorted_set;
 mod stream;
 mod string;
+mod time_series;
 mod tracking;
 mod vector_set;
 

@@ -12,6 +12,7 @@ pub mod dump;
 pub mod event;
 pub mod exec;
 pub(crate) mod extension;
+pub mod further;
 pub mod joined;
 pub mod later;
 pub(crate) mod limits;

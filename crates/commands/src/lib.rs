@@ -51,6 +51,7 @@ pub use catalog::{acl_catalog, carried, problems, TABLE};
 pub use data::json::KEEPS_EMPTIED;
 pub use data::migrate;
 pub use error::{reason, CommandError};
+pub use framework::further;
 pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};
 pub use framework::{
     ClientRow, Clients, ClusterExec, Command, ControlAction, ControlExec, Effects, Event, Exec, Gathered,

@@ -132,6 +132,8 @@ pub enum Check {
     Ipv6,
     TitleTemplate,
     ErrorRate,
+    Difference,
+    CompactionPolicy,
     ActiveCores,
 }
 

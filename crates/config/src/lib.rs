@@ -29,6 +29,7 @@ pub mod modules;
 mod rewrite;
 mod secrets;
 mod seeds;
+pub mod series;
 mod store;
 mod table;
 mod value;

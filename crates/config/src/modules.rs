@@ -36,6 +36,7 @@ pub const BUILT_IN: &[BuiltIn] = &[
         prefixes: &["bf.", "cf.", "cms.", "topk.", "tdigest."],
         files: &["redisbloom", "rebloom", "valkeybloom"],
     },
+    BuiltIn { name: "timeseries", version: 80800, prefixes: &["ts."], files: &["redistimeseries"] },
     BuiltIn { name: "vectorset", version: 1, prefixes: &["v"], files: &["vset", "vectorsets"] },
 ];
 
@@ -43,11 +44,18 @@ pub const BUILT_IN: &[BuiltIn] = &[
 const DIRECTIVES: [&str; 7] = ["json.", "bf.", "search-", "search.", "ts-", "ts.", "vset-"];
 
 /// The arguments of `loadmodule` that are other names of directives.
-const ARGUMENTS: [(&str, Id); 4] = [
+const ARGUMENTS: [(&str, Id); 11] = [
     ("error_rate", Id::BfErrorRate),
     ("initial_size", Id::BfInitialSize),
     ("cf_max_expansions", Id::CfMaxExpansions),
     ("bf_expansion_factor", Id::BfExpansionFactor),
+    ("retention_policy", Id::TsRetentionPolicy),
+    ("duplicate_policy", Id::TsDuplicatePolicy),
+    ("chunk_size_bytes", Id::TsChunkSizeBytes),
+    ("encoding", Id::TsEncoding),
+    ("ignore_max_time_diff", Id::TsIgnoreMaxTimeDiff),
+    ("ignore_max_val_diff", Id::TsIgnoreMaxValDiff),
+    ("compaction_policy", Id::TsCompactionPolicy),
 ];
 
 /// Returns the module that is built in and has a file of this name.

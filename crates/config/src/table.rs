@@ -99,6 +99,15 @@ table! {
     CfExpansionFactor => integer("cf-expansion-factor", 0, 32768, 1).used(),
     CfMaxExpansions => integer("cf-max-expansions", 1, 65535, 32).used(),
 
+    // Time series, likewise.
+    TsRetentionPolicy => integer("ts-retention-policy", 0, I64_MAX, 0).used(),
+    TsDuplicatePolicy => choice("ts-duplicate-policy", crate::series::DUPLICATE_POLICIES, "block").used(),
+    TsChunkSizeBytes => integer("ts-chunk-size-bytes", 48, 1 << 20, 4096).used(),
+    TsEncoding => choice("ts-encoding", &[("compressed", 0), ("uncompressed", 1)], "compressed").used(),
+    TsIgnoreMaxTimeDiff => integer("ts-ignore-max-time-diff", 0, I64_MAX, 0).used(),
+    TsIgnoreMaxValDiff => text("ts-ignore-max-val-diff", "0").check(Check::Difference).used(),
+    TsCompactionPolicy => text("ts-compaction-policy", "").check(Check::CompactionPolicy).used(),
+
     // Search, likewise.
     SearchTimeout => integer("search-timeout", 0, I64_MAX, 30_000).used(),
 

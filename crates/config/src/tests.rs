@@ -96,6 +96,8 @@ fn names_and_defaults_are_those_of_redis() {
                        bf.bloom-capacity 100\nbf.bloom-expansion 2\nbf.bloom-fp-rate 0.01\n\
                        cf-bucket-size 2\ncf-expansion-factor 1\ncf-initial-size 1024\n\
                        cf-max-expansions 32\ncf-max-iterations 20\nsearch-timeout 30000\n\
+                       ts-chunk-size-bytes 4096\nts-compaction-policy\nts-duplicate-policy block\nts-encoding compressed\n\
+                       ts-ignore-max-time-diff 0\nts-ignore-max-val-diff 0\nts-retention-policy 0\n\
                        admin-port 0\nadmin-bind 127.0.0.1 -::1\nadmin-hosts\nadmin-tls auto\n";
     // Directives that 7.0 shows and later versions hide.
     const HIDDEN_SINCE: [&str; 1] = ["aof-disable-auto-gc"];

@@ -572,6 +572,12 @@ fn check(check: Check, value: &Value) -> Result<(), BadValue> {
             bad("Invalid IPv6 address")
         }
         Check::ErrorRate if error_rate(text).is_none() => bad("argument must be a number between 0 and 1"),
+        Check::Difference if crate::series::difference(text).is_none() => {
+            bad("argument must be a number, at least 0")
+        }
+        Check::CompactionPolicy if crate::series::compactions(text).is_none() => {
+            bad("argument must be up to 64 rules such as avg:1M:30d, with ';' between them")
+        }
         Check::ActiveCores if active_cores(text).is_none() => {
             bad("argument must be 'all' or a number between 1 and 1024")
         }

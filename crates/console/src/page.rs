@@ -37,6 +37,7 @@ const FILES: &[(&str, &str)] = files![
     "views/keys.js",
     "views/browser.js",
     "views/value.js",
+    "views/series.js",
     "views/clients.js",
     "views/timeline.js",
 ];

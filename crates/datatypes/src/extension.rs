@@ -51,6 +51,9 @@ pub struct Compact {
     pub text: fn(&[u8]) -> &[u8],
 }
 
+/// The name and the value of a label.
+pub type Label = (Box<[u8]>, Box<[u8]>);
+
 /// A value on the heap.
 pub trait Value: Any + Send + Sync {
     /// Returns the type.
@@ -66,6 +69,11 @@ pub trait Value: Any + Send + Sync {
 
     /// Returns a copy.
     fn copy(&self) -> Box<dyn Value>;
+
+    /// Returns the labels by which the keyspace finds the value. They must not change while the value is under a key.
+    fn labels(&self) -> &[Label] {
+        &[]
+    }
 
     /// Returns the field with this index, or `None` behind the last.
     fn field(&self, index: usize) -> Option<Field<'_>>;

@@ -255,6 +255,13 @@ impl Engine {
         self.keyspace.holds(slot)
     }
 
+    /// Returns the keys that a command will need in a database although it does not name them ([`commands::further`]).
+    #[inline]
+    pub fn further_keys(&self, db: u16, row: &Command, args: Args<'_>) -> Vec<Vec<u8>> {
+        let (keyspace, now_ms, config) = (&self.keyspace, self.now.unix_ms(), &*self.config);
+        row.further_keys(commands::further::Outlook { keyspace, db, now_ms, config }, args)
+    }
+
     /// Looks a command up and finds where its first key is.
     pub fn find(&self, args: Args<'_>) -> Found {
         let row = Table::standard().find(args);
@@ -365,7 +372,8 @@ impl Engine {
         session.last_command = index;
         let db = session.db;
         if row.is_write() && self.has_snapshot() {
-            self.snapshot_work().write_before(db, row, args);
+            let further = self.further_keys(db, row, args);
+            self.snapshot_work().write_before(db, row, args, &further);
         }
         let mut later = None;
         let result = self.call_handler(session, found, how, &mut later, |cx| handler(cx, reply));

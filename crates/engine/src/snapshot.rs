@@ -330,15 +330,14 @@ impl SnapshotWork<'_> {
 
     /// A command that may change these keys is about to run.
     #[cold]
-    pub fn write_before(&mut self, db: u16, row: &Command, args: Args<'_>) {
+    pub fn write_before(&mut self, db: u16, row: &Command, args: Args<'_>, further: &[Vec<u8>]) {
         // MOVE and COPY name the other database in one of their arguments.
         let (count, reaches) = (self.keyspace.setup().databases, row.has(Trait::ReachesOtherDatabases));
         let named = args.iter().take_while(|_| reaches).filter_map(resp::parse_integer);
         let others = named.filter_map(|number| u16::try_from(number).ok()).filter(|other| *other < count);
         let databases = others.chain([db]);
-        // Keys that cannot be found are for the handler to refuse.
-        let _ = row.for_each_key(args, |at| {
-            let key = Key { bytes: args.get(at), place: self.keyspace.locate(args.get(at)) };
+        let mut write = |bytes: &[u8]| {
+            let key = Key { bytes, place: self.keyspace.locate(bytes) };
             // A slot that another core lent alone was written there.
             let Some((walk, output, keyspace)) = self.walk_of(key.place.slot) else { return };
             for now in databases.clone() {
@@ -351,7 +350,10 @@ impl SnapshotWork<'_> {
                 }
             }
             self.keyspace.forget_plain_copies();
-        });
+        };
+        // Keys that cannot be found are for the handler to refuse.
+        let _ = row.for_each_key(args, |at| write(args.get(at)));
+        further.iter().for_each(|key| write(key));
         self.send_written();
     }
 

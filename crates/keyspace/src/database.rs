@@ -3,6 +3,7 @@
 //! All slots of a group have the same home core. A group gets its tables with its first key, and goes to another core by one
 //! pointer. Its counters let a walk pass it without a look at its tables.
 
+use crate::labels::Labels;
 use crate::table::Table;
 use crate::volatile::{PartlyVolatile, Volatility};
 use slot::{Slot, SLOT_COUNT};
@@ -10,7 +11,7 @@ use std::ops::{Index, IndexMut};
 
 /// How many slots a group has.
 pub(crate) const GROUP: usize = slot::SLOTS_IN_A_ROW;
-const GROUPS: usize = SLOT_COUNT / GROUP;
+pub(crate) const GROUPS: usize = SLOT_COUNT / GROUP;
 
 /// A table for each slot, by the slot's index.
 pub(crate) struct Tables([Option<Box<[Table; GROUP]>>; GROUPS]);
@@ -57,6 +58,7 @@ fn new_group() -> Box<[Table; GROUP]> {
 /// The tables of one database.
 pub(crate) struct Database {
     pub slots: Tables,
+    pub labels: Labels,
     /// How many keys each group has, so that the slot of the nth key is found quickly.
     pub groups: [usize; GROUPS],
     /// The same for the keys that will expire, whole or in part.
@@ -74,6 +76,7 @@ impl Database {
     pub fn new() -> Box<Database> {
         Box::new(Database {
             slots: Tables([const { None }; GROUPS]),
+            labels: Labels::NONE,
             groups: [0; GROUPS],
             volatile_groups: [0; GROUPS],
             partly_groups: [PartlyVolatile::NONE; GROUPS],
@@ -105,6 +108,7 @@ impl Database {
         let keys = (self.groups[group], other.groups[group]);
         let volatile = (self.volatile_groups[group], other.volatile_groups[group]);
         std::mem::swap(&mut self.slots.0[group], &mut other.slots.0[group]);
+        self.labels.exchange_group(&mut other.labels, group);
         std::mem::swap(&mut self.next_expiries[group], &mut other.next_expiries[group]);
         std::mem::swap(&mut self.partly_groups[group], &mut other.partly_groups[group]);
         (other.groups[group], self.groups[group]) = keys;

@@ -8,6 +8,7 @@
 //! deletes stays quick.
 
 use crate::chunk::give_back_within;
+use crate::labels::SlotLabels;
 use crate::memory::MemoryId;
 use crate::record::Boxed;
 use crate::removed::{Removed, RemovedTable};
@@ -45,6 +46,8 @@ pub(crate) struct Garbage {
     pub dropped: Vec<RemovedTable>,
     /// What is removed, while a snapshot may need it.
     pub kept: Option<Removed>,
+    /// The labels of tables that were removed.
+    pub labels: Vec<SlotLabels>,
     buffers: Vec<Arc<Vec<u8>>>,
     /// Each with the bytes of it that are not freed.
     collections: Vec<(Large, usize)>,
@@ -195,6 +198,14 @@ impl Garbage {
                 self.collections.pop();
                 self.freed += 1;
             }
+            return true;
+        }
+        if !self.labels.is_empty() {
+            let mut freed = 0;
+            while let Some(labels) = self.labels.pop_if(|_| freed < LEAST_STEP) {
+                freed += labels.len();
+            }
+            self.labels.shrink_to(2 * self.labels.len());
             return true;
         }
         if let Some(buffer) = self.reusable.poll_unwanted() {

@@ -334,6 +334,7 @@ impl Keyspace {
         database.slots[at.slot.index()].insert(memory.of(at.slot), &|key| hash(seed, key), at.hash, new);
         database.groups[at.slot.index() / GROUP] += 1;
         database.keys += 1;
+        self.index_labels(db, at, record, true);
         self.changed(db, at.slot, record, Volatility::default());
         record
     }
@@ -423,6 +424,7 @@ impl Keyspace {
     /// Overwrites the value of a key. Nothing of `draft` may lie in `old`.
     pub(crate) fn replace_record(&mut self, db: u16, at: Place, old: Record, mut draft: Draft<'_>) {
         self.add_tag(&mut draft, Some(old));
+        self.index_labels(db, at, old, false);
         let before = old.volatility();
         if self.pins.has(db, at, old) {
             self.keep_pinned(db, at, old);
@@ -434,6 +436,7 @@ impl Keyspace {
         if record != old {
             self.database(db).slots[at.slot.index()].repoint(at.hash, old, record);
         }
+        self.index_labels(db, at, record, true);
         self.changed(db, at.slot, record, before);
         self.note_stored(db, at, Some(record));
     }
@@ -574,6 +577,7 @@ impl Keyspace {
 
     /// Removes a key that was found.
     pub(crate) fn remove_record(&mut self, db: u16, at: Place, record: Record) {
+        self.index_labels(db, at, record, false);
         if self.pins.has(db, at, record) {
             self.keep_pinned(db, at, record);
         }
@@ -629,6 +633,7 @@ impl Keyspace {
 
     pub(crate) fn take_record(&mut self, db: u16, at: Place, record: Record) -> OwnedRecord {
         let (expiry, clock) = (record.expiry(), record.clock());
+        self.index_labels(db, at, record, false);
         let unlinked = self.unlink(db, at, record);
         let value = record.take_value(self.memory.of(at.slot));
         let nothing = unlinked.free(self.memory.of(at.slot));
@@ -785,7 +790,8 @@ impl Keyspace {
         self.keep_all_pinned(|_, of| of == slot);
         self.watch.lose(slot);
         self.replacements += 1;
-        let LentSlot { parts, pins, large, .. } = self.detach(slot);
+        let LentSlot { parts, labels, pins, large, .. } = self.detach(slot);
+        self.garbage.labels.extend(labels.into_iter().map(|(_, labels)| labels));
         self.memory.join_large(slot, large);
         self.pins.join(pins);
         self.observer.note(0, Change::Slot(slot));
@@ -808,6 +814,7 @@ impl Keyspace {
         let mut from = 0;
         while let Some(slot) = database.next_with_keys(from) {
             self.garbage.discard_table(self.memory.id(), db, slot, database.exchange(slot, Table::EMPTY));
+            self.garbage.labels.extend(database.labels.take(slot));
             from = slot.get() + 1;
         }
     }

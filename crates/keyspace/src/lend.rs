@@ -11,6 +11,7 @@
 use crate::biggest::Listed;
 use crate::database::{Database, GROUP};
 use crate::keyspace::Keyspace;
+use crate::labels::SlotLabels;
 use crate::memory::MemoryId;
 use crate::observer::Change;
 use crate::pin;
@@ -26,6 +27,7 @@ pub struct LentSlot {
     node: MemoryId,
     slot: Slot,
     pub(crate) parts: Vec<(u16, Table)>,
+    pub(crate) labels: Vec<(u16, SlotLabels)>,
     interest: Interest,
     /// By how many bytes a borrower has changed the large values.
     pub(crate) large: i64,
@@ -87,10 +89,11 @@ impl Keyspace {
     /// Takes a slot out of all databases, so that it can be sent to another core.
     pub fn detach(&mut self, slot: Slot) -> LentSlot {
         self.compress_all_written();
-        let mut parts = Vec::new();
+        let (mut parts, mut labels) = (Vec::new(), Vec::new());
         for (db, database) in self.databases.iter_mut().enumerate() {
             if let Some(database) = database.as_mut().filter(|db| db.slots[slot.index()].keys > 0) {
                 parts.push((db as u16, database.exchange(slot, Table::EMPTY)));
+                labels.extend(database.labels.take(slot).map(|labels| (db as u16, labels)));
             }
         }
         let (interest, pins) = (self.watch.leave(slot), self.pins.leave(slot));
@@ -98,6 +101,7 @@ impl Keyspace {
             node: self.memory.id(),
             slot,
             parts,
+            labels,
             interest,
             large: if self.holds(slot) { 0 } else { self.memory.take_large(slot) },
             pins,
@@ -115,6 +119,9 @@ impl Keyspace {
         self.pins.join(lent.pins);
         self.biggest.join(lent.big);
         self.observer.join(lent.changes);
+        for (db, labels) in lent.labels {
+            *self.database(db).labels.of_mut(lent.slot) = labels;
+        }
         for (db, table) in lent.parts {
             let before = self.database(db).exchange(lent.slot, table);
             assert!(before.keys == 0, "a slot is held by one core at a time");

@@ -18,6 +18,7 @@ mod evict;
 mod expire;
 mod garbage;
 mod keyspace;
+mod labels;
 mod lend;
 mod memory;
 mod notes;
@@ -56,6 +57,7 @@ pub use expire::{ExpiryPlace, Gone};
 pub use keyspace::{
     follow_swap, Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched,
 };
+pub use labels::{Labelled, Term};
 pub use lend::{LentKeys, LentSlot};
 pub use memory::NodeMemory;
 pub use notes::{Note, Noted};

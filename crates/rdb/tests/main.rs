@@ -10,4 +10,5 @@ mod newer;
 mod redis;
 mod round_trip;
 mod samples;
+mod series;
 mod vectors;

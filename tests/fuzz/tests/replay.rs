@@ -33,6 +33,8 @@ mod relay;
 mod resp_request;
 #[path = "../checks/script.rs"]
 mod scripts;
+#[path = "../checks/series.rs"]
+mod series;
 #[path = "../../../crates/sketches/tests/sketches/support.rs"]
 mod sketch;
 #[path = "../checks/vector_set.rs"]
@@ -113,6 +115,11 @@ fn native_snapshot() {
 #[test]
 fn journal() {
     replay("journal", journal::check);
+}
+
+#[test]
+fn series() {
+    replay("series", series::check);
 }
 
 #[test]

@@ -270,6 +270,8 @@ fn send_random_commands(seed: u64, ports: &[u16], end: &Receiver<()>) -> usize {
         });
         let further =
             (0..50).map(|_| workloads::of_further_types("{further}", &mut |bound| random.next_u64() % bound));
+        // The last release lacks these types.
+        let further = further.filter(|args| !args[0].starts_with("TS.") && !args[0].starts_with("AR"));
         let further = further.map(|args| args.into_iter().map(String::into_bytes).collect());
         for (number, args) in usual.chain(further).enumerate() {
             if is_forgotten(&args)

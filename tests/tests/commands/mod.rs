@@ -19,6 +19,7 @@ mod queues;
 mod script_writes;
 mod scripting;
 pub mod search;
+mod time_series;
 mod transactions;
 mod vector_sets;
 mod watch;

@@ -18,6 +18,7 @@ use crate::data::scan::{collection, Filter};
 use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::extension::type_name;
+use crate::framework::rights::Reading;
 use crate::framework::table::{at, Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Table, Visit};
@@ -191,35 +192,6 @@ fn write_key(entry: Entry<'_>, now_ms: u64, reply: &mut Reply) {
 /// Returns the number by which the rules of users know a command.
 fn index_of(name: &str) -> usize {
     Table::standard().find_full_name(name.as_bytes()).expect("the table has it").0.into()
-}
-
-/// The reading of a key in a database.
-struct Reading<'a> {
-    command: usize,
-    db: u16,
-    key: &'a [u8],
-}
-
-impl acl::Call for Reading<'_> {
-    fn command(&self) -> Option<usize> {
-        Some(self.command)
-    }
-
-    fn first_argument(&self) -> Option<&[u8]> {
-        None
-    }
-
-    fn find_key(&self, allows: impl Fn(&[u8], acl::Access) -> bool) -> Option<usize> {
-        (!allows(self.key, acl::Access { read: true, write: false })).then_some(0)
-    }
-
-    fn find_channel(&self, _: impl Fn(&[u8], bool) -> bool) -> Option<usize> {
-        None
-    }
-
-    fn find_database(&self, allowed: &acl::Databases) -> Option<usize> {
-        (!allowed.contains(self.db.into())).then_some(0)
-    }
 }
 
 /// BROWSE HELP

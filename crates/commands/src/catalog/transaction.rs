@@ -78,6 +78,9 @@ impl Transaction {
             Run::Script(_) => first.is_none(),
             _ => true,
         };
+        if row.further.is_some() {
+            (self.elsewhere, self.needs_all_keys, self.is_final) = (self.elsewhere + 1, true, true);
+        }
         match row.run {
             Run::Keys(_) if row.is_single_key(args) => first.into_iter().for_each(|slot| self.add_slot(slot)),
             Run::Keys(_) => {

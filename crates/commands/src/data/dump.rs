@@ -109,7 +109,8 @@ fn restore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let expiry = expiry.map(|at| u64::try_from(at).unwrap_or(0));
     let clock =
         value::clock(cx.config.maxmemory_policy(), cx.keys.keyspace(), cx.now.unix_ms(), options.usage);
-    let record = OwnedRecord { value: value::to_store(value), expiry, clock };
+    let mut record = OwnedRecord { value: value::to_store(value), expiry, clock };
+    super::time_series::rename(&mut record.value, key.bytes);
     let db = cx.keys.db();
     let before = cx.type_for_events(db, key);
     cx.keys.put(&key, record);

@@ -9,6 +9,7 @@ mod object;
 #[cfg(test)]
 mod tests;
 
+use super::time_series;
 use crate::error::CommandError;
 use crate::framework::extension::type_name;
 use crate::framework::table::{
@@ -199,7 +200,9 @@ fn rename_unless(cx: &mut Exec, args: Args, keep_taken: bool) -> Result<bool, Co
     if from.bytes == to.bytes || (keep_taken && cx.keys.find_for_write(&to).is_some()) {
         return Ok(false);
     }
-    let record = cx.keys.take(&from).expect("it was there just now");
+    time_series::check_name_may_change(cx.keys.peek(&from).expect("it was there just now"))?;
+    let mut record = cx.keys.take(&from).expect("it was there just now");
+    time_series::rename(&mut record.value, to.bytes);
     let db = cx.keys.db();
     let before = cx.type_for_events(db, to);
     cx.keys.put(&to, record);
@@ -228,7 +231,7 @@ fn copy(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if db == cx.keys.db() && from.bytes == to.bytes {
         return Err(CommandError::SameObject);
     }
-    let Some(record) = cx.keys.find(&from).map(|entry| entry.to_owned_record()) else {
+    let Some(mut record) = cx.keys.find(&from).map(|entry| entry.to_owned_record()) else {
         reply.integer(0);
         return Ok(());
     };
@@ -236,6 +239,7 @@ fn copy(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut target = cx.keys.in_db(db);
     let free = target.find_for_write(&to).is_none();
     if free || replace {
+        time_series::rename(&mut record.value, to.bytes);
         target.put(&to, record);
         cx.changed_in(db, to, Event::COPY_TO);
         cx.overwritten(db, to, before);
@@ -259,6 +263,7 @@ fn move_to_db(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         reply.integer(0);
         return Ok(());
     }
+    time_series::check_name_may_change(cx.keys.peek(&key).expect("it was there just now"))?;
     let record = cx.keys.take(&key).expect("it was there just now");
     cx.keys.in_db(db).put(&key, record);
     cx.changed(key, Event::MOVE_FROM, 1);

@@ -5,6 +5,7 @@
 
 mod json;
 mod sketch;
+mod time_series;
 
 use crate::framework::Removal;
 use config::events::{

@@ -19,6 +19,7 @@ pub use crate::spec::flags::{Categories, Flags, KeyFlags, Trait};
 pub use crate::spec::keys::{at, through, Begin, Find, KeyRange, KeySpec, KeysNotFound};
 
 use crate::error::CommandError;
+use crate::framework::further::Further;
 use crate::framework::patch::Changes;
 use crate::framework::{ClusterExec, ControlExec, Exec, Gathered, ReplicationExec, Visit};
 use crate::spec::flags::Traits;
@@ -135,6 +136,8 @@ pub struct Command {
     member: u8,
     /// Finds the slots of keys that the command reads although no argument names them.
     pub reach: Option<Reach>,
+    /// Finds the keys that the command may also change although no argument names them.
+    pub further: Option<Further>,
     /// With [`Run::EveryCore`]: the cores are asked side by side and answer in steps, unless one core has all keys.
     pub asks: Option<Asks>,
     /// What the command may change of a collection, if that is known to be a part of it.
@@ -176,6 +179,7 @@ impl Command {
             finder: None,
             member: 0,
             reach: None,
+            further: None,
             asks: None,
             changes: None,
             is_steady: false,
@@ -243,6 +247,12 @@ impl Command {
         self
     }
 
+    /// Says that the values of the command's keys may name further keys, which it reads or changes.
+    pub const fn with_further(mut self, further: Further) -> Command {
+        self.further = Some(further);
+        self
+    }
+
     /// Says that the command concerns the indexes of all cores.
     pub const fn asking(mut self, asks: Asks) -> Command {
         self.asks = Some(asks);
@@ -302,6 +312,7 @@ impl Command {
         matches!(self.run, Run::Keys(_))
             && !self.flags.has(Flags::BLOCKING)
             && self.reach.is_none()
+            && self.further.is_none()
             && !self.steps
             // These change the client's session.
             && !self.has(Trait::NeverQueued)

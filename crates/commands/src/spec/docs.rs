@@ -32,6 +32,7 @@ mod sketch;
 mod sorted_set;
 mod stream;
 mod string;
+mod time_series;
 mod transactions;
 mod vector_set;
 
@@ -60,6 +61,7 @@ const GROUPS: &[(&str, &[Doc])] = &[
     ("stream", stream::DOCS),
     ("string", string::DOCS),
     ("tdigest", sketch::T_DIGEST),
+    ("timeseries", time_series::DOCS),
     ("topk", sketch::TOP_K),
     ("transactions", transactions::DOCS),
     ("vector_set", vector_set::DOCS),

@@ -15,6 +15,7 @@ mod job;
 pub(crate) mod part;
 mod query;
 mod scope;
+pub mod series;
 mod things;
 mod waves;
 

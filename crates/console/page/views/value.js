@@ -4,6 +4,7 @@ import { h, redraw } from "../dom.js";
 import { get } from "../feed.js";
 import { bytes, duration, plural, whole } from "../format.js";
 import { hint, table } from "../parts.js";
+import { series } from "./series.js";
 
 /** The key of the list that is open, with the result of the request for its value. */
 let chosen = null;
@@ -55,6 +56,7 @@ function lastCell([first, ...rest]) {
 }
 
 function contents({ key, columns, rows }) {
+  if (key.kind === "TSDB-TYPE") return series(key, rows[0]?.[0]?.text ?? "");
   if (columns.length === 0) return rows.map(([text]) => text && [text.left_out > 0 && hint("Only the beginning is shown."), h("div.text", null, cell(text))]);
   const column = (title, at) => (at === columns.length - 1 ? [title, "long", (row) => lastCell(row.slice(at))] : [title, "name", (row) => cell(row[at])]);
   const shown = rows.filter((row) => row.length >= columns.length);

@@ -33,6 +33,7 @@ const KINDS: &[Kind] = &[
     Kind { name: "CMSk-TYPE", unit: "item", reader: ("CMS.INFO", &[]), columns: &[] },
     Kind { name: "TopK-TYPE", unit: "item", reader: ("TOPK.INFO", &[]), columns: &[] },
     Kind { name: "TDIS-TYPE", unit: "item", reader: ("TDIGEST.INFO", &[]), columns: &[] },
+    Kind { name: "TSDB-TYPE", unit: "sample", reader: ("TS.RANGE", &["-", "+"]), columns: &[] },
     Kind { name: "vectorset", unit: "element", reader: ("VINFO", &[]), columns: &[] },
 ];
 

@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn an_unknown_type_has_a_note_and_no_rows() {
-        let value = read("TSDB-TYPE");
+        let value = read("graphdata");
         assert!(value.key.is_some() && value.rows.is_empty(), "{value:?}");
         assert_eq!(value.note.as_deref(), Some("The console cannot show values of this type."));
     }

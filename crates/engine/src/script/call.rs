@@ -45,7 +45,9 @@ impl Engine {
             self.count_error_code("ERR".into());
             return Err(Stop::Refused(text.to_vec()));
         };
-        let (slot, is_here) = (found.slot(), self.has_keys_for(running, call, row, args));
+        let (slot, mut is_here) = (found.slot(), self.has_keys_for(running, call, row, args));
+        let has_further = is_here && !self.further_keys(running.session.db, row, args).is_empty();
+        is_here &= !has_further || running.mode == Mode::AllKeys;
         if matches!(running.mode, Mode::Confined { .. }) && !is_here {
             // Only a fault of `confined.rs` leads here. The script cannot begin again, and the keys may be another core's.
             self.count_error_code("ERR".into());
@@ -82,7 +84,11 @@ impl Engine {
         if let Some(undo) = running.undo.as_mut().filter(|_| may_change(row)) {
             let (now_ms, is_copy) = (self.now.unix_ms(), running.session.stream.is_some());
             let call = Call { args, now_ms, is_copy, limits: &self.settings.types };
-            match undo.keep(&mut self.keyspace, running.session.db, row, &call) {
+            let kept = match has_further {
+                true => Err(Why::OtherKeys),
+                false => undo.keep(&mut self.keyspace, running.session.db, row, &call),
+            };
+            match kept {
                 Ok(()) => {}
                 Err(_) if running.mode == Mode::AllKeys => {
                     running.records_for_snapshot = false;

@@ -37,6 +37,8 @@ pub enum Plan {
 pub enum Detour {
     /// Run it here if the slots are here that it reads beyond those of its keys.
     Reach,
+    /// Run it with all keys of the node, because of its further keys.
+    AllKeys,
     /// Take it to this core.
     Travel(u8),
     /// Lock slots of several cores, or of this one while some are taken.
@@ -163,11 +165,27 @@ impl Planner<'_> {
         }
         match () {
             () if has_keys && row.reach.is_some() && !self.is_alone() => Plan::Detour(Detour::Reach),
+            () if has_keys && row.further.is_some() => self.with_further_keys(session.db, row, args),
             () if row.has(Trait::Publishes) && !session.is_decided() && self.listens(session) => {
                 Plan::wait(Wait::Subscribers)
             }
             () if row.has(Trait::Publishes) => self.behind_script(),
             () => Plan::Run,
+        }
+    }
+
+    /// The plan for a command whose values may name further keys (`commands::further`).
+    fn with_further_keys(&self, db: u16, row: &Command, args: Args<'_>) -> Plan {
+        if self.all_held && self.locks.exclusive() {
+            return Plan::Run;
+        }
+        let further = self.engine.further_keys(db, row, args);
+        let is_free =
+            |key: &Vec<u8>| !self.all_held && matches!(self.one_slot(slot::slot_of(key)), Plan::Run);
+        match further.iter().find(|key| self.busy.held(Some(db), key).is_some()) {
+            Some(key) if !self.all_held => Plan::wait(Wait::BusyKey(db, key.clone())),
+            _ if further.iter().all(is_free) => Plan::Run,
+            _ => Plan::Detour(Detour::AllKeys),
         }
     }
 

@@ -95,7 +95,10 @@ impl Core {
             }
             (Run::Keys(_) | Run::Script(_), Some(slot)) => {
                 self.homes.are_all_at(self.id)
-                    || row.reach.is_none() && row.is_single_key(args) && self.homes.of(slot) == self.id
+                    || row.reach.is_none()
+                        && row.is_single_key(args)
+                        && self.homes.of(slot) == self.id
+                        && row.further.is_none()
             }
             _ => false,
         }
@@ -186,6 +189,9 @@ impl Core {
             }
             plan => plan,
         };
+        if matches!(plan, Plan::Detour(Detour::AllKeys)) {
+            self.need_all_keys(batch);
+        }
         self.carry_out_next(batch, &found, plan, holding)
     }
 

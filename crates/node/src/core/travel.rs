@@ -125,6 +125,7 @@ impl Core {
                 self.need_all_keys(&mut batch);
                 return Some(batch);
             }
+            Detour::AllKeys => return Some(batch),
             Detour::Lock | Detour::Reach => self.ask_locks(batch),
             Detour::Home if batch.origin != self.id => self.go_home(batch),
             Detour::Home => match run() {

@@ -82,6 +82,10 @@ impl Preparation<'_> {
             // A script may declare that it only reads.
             if self.engine.may_write(row, args) {
                 needs::of_command(Some(db), row, args, |need| waits |= self.prepare(need, locked));
+                for key in &self.engine.further_keys(db, row, args) {
+                    waits |= self
+                        .prepare(Need { slot: slot::slot_of(key), db: Some(db), key, changes: true }, locked);
+                }
             }
         });
         waits

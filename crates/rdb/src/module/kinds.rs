@@ -12,6 +12,8 @@ pub static KINDS: &[&Kind] = &[
     &sketches::count_min::KIND,
     &sketches::top_k::KIND,
     &sketches::t_digest::KIND,
+    // The crate `timeseries`.
+    &timeseries::KIND,
     // The crate `vectors`.
     &vectors::set::KIND,
 ];

@@ -22,6 +22,7 @@ const GROUPS: &[(&str, &str, &str)] = &[
     ("json", "JSON", "json.md"),
     ("search", "Search", "search.md"),
     ("vector_set", "Vector sets", "vector-sets.md"),
+    ("timeseries", "Time series", "time-series.md"),
     ("bf", "Bloom filters", "sketches.md"),
     ("cf", "Cuckoo filters", "sketches.md"),
     ("cms", "Count-min sketches", "sketches.md"),

@@ -5,7 +5,7 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::values::{args, Args};
 
 /// The values that samples can name, each with the commands that make it.
-const VALUES: [(&str, &str); 21] = [
+const VALUES: [(&str, &str); 22] = [
     ("$text", "SET $text value"),
     ("$number", "SET $number 10"),
     ("$hll", "PFADD $hll a b c"),
@@ -24,6 +24,7 @@ const VALUES: [(&str, &str); 21] = [
     ("$counts", "CMS.INITBYDIM $counts 10 2; CMS.INCRBY $counts a 1"),
     ("$top", "TOPK.RESERVE $top 2 2 1 0.9; TOPK.ADD $top a a a"),
     ("$digest", "TDIGEST.CREATE $digest; TDIGEST.ADD $digest 1 2 3"),
+    ("$series", "TS.ADD $series 1 1 LABELS a b; TS.ADD $series 2 2"),
     ("$vectors", "VADD $vectors VALUES 2 1 0 a; VADD $vectors VALUES 2 0 1 b"),
     ("$library", "FUNCTION LOAD CODE"),
     (

@@ -123,6 +123,7 @@ fn run_here(
 
 fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Outcome {
     let Query { index, told, reading, cursor, .. } = gathered.query.expect("a core has answered")?;
+    let index = index.expect("it asks an index");
     let (cores, mut scanned, mut sum) = (told.len() as f64, None, Figures::default());
     for told in told {
         match told {
@@ -132,7 +133,7 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
                     progress.map(|progress| scanned.unwrap_or(1.0) - (1.0 - progress) / cores).or(scanned);
             }
             Told::Failed(error) => return Err(error),
-            Told::Statistics(_) | Told::Parts(..) | Told::Deleted | Told::Gone => {
+            Told::Statistics(_) | Told::Parts(..) | Told::Series(_) | Told::Deleted | Told::Gone => {
                 unreachable!("the query goes on")
             }
         }

@@ -244,7 +244,7 @@ fn drop_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
             None => Some(Err(CommandError::unknown_index())),
         };
         let name = match &gathered.query {
-            Some(Ok(query)) => Some(query.index.definition.name()),
+            Some(Ok(query)) => query.index.as_ref().map(|index| index.definition.name()),
             Some(Err(_)) => None,
             None => Some(args.get(1)),
         };

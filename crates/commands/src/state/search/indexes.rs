@@ -246,7 +246,7 @@ impl Indexes {
     ) -> Result<bool, CommandError> {
         let needed = match &ask.task {
             _ if slices & self.unscanned == 0 => return Ok(true),
-            Task::Figures => return Ok(true),
+            Task::Figures | Task::Series(..) => return Ok(true),
             Task::Delete => 0,
             Task::Statistics(request) | Task::Run(request, ..) => request.fields_needed(),
         };

@@ -6,6 +6,7 @@ use super::held::Held;
 use super::indexes::{Indexes, Keys};
 use super::query::{Ask, Task, Told};
 use super::scope::{Gaps, Sight};
+use super::series::Walk;
 use crate::error::CommandError;
 use crate::state::budget::Budget;
 use cluster::RoutingMap;
@@ -74,6 +75,7 @@ enum Work {
     Run(Box<Run>),
     /// Where the deletion goes on in the current slice.
     Deleted(u32),
+    Series(Box<Walk>),
 }
 
 impl Job {
@@ -86,6 +88,9 @@ impl Job {
                 Work::Run(Box::new(Run::new(Arc::clone(request), statistics.as_deref(), Arc::clone(round))))
             }
             Task::Delete => Work::Deleted(0),
+            Task::Series(selection, round) => {
+                Work::Series(Box::new(Walk::new(Arc::clone(selection), Arc::clone(round))))
+            }
         };
         Job {
             ask,
@@ -139,7 +144,7 @@ impl Job {
 
     /// Ends the job with an error. Its rows go to the query, which frees them in steps.
     pub fn fail(&mut self, error: CommandError) {
-        if matches!(self.work, Work::Run(_)) {
+        if matches!(self.work, Work::Run(_) | Work::Series(_)) {
             // The other jobs would go on taking memory for nothing.
             self.ask.cancel.set();
         }
@@ -148,6 +153,9 @@ impl Job {
 
     /// Does a step of about this budget.
     pub fn step(&mut self, step: &mut Step<'_>, budget: usize) {
+        if matches!(self.work, Work::Series(_)) {
+            return self.find_series(step, budget).unwrap_or_else(|error| self.fail(error));
+        }
         step.indexes.catch_up(step.keyspace);
         match step.indexes.prepare(self.left, &self.ask, step.keyspace, budget) {
             Ok(true) => {}
@@ -182,6 +190,7 @@ impl Job {
             Work::Counted(statistics) => vec![Told::Statistics(statistics)],
             Work::Run(run) => vec![Told::Parts(run.into_parts().collect(), self.held)],
             Work::Deleted(_) => vec![Told::Deleted],
+            Work::Series(walk) => vec![Told::Series(Box::new(walk.into_finds()))],
         };
         let gaps = self.sight.map_or_else(Gaps::default, |sight| sight.into_gaps(self.slices, cores));
         Answer { slices: self.slices, told, gaps, spent_ns: self.spent_ns }
@@ -211,6 +220,7 @@ impl Job {
             match &mut self.work {
                 Work::Run(run) => run.restart_index(),
                 Work::Deleted(cursor) => *cursor = 0,
+                Work::Series(walk) => walk.restart_slice(),
                 Work::Told(_) | Work::Counted(_) => {}
             }
         }
@@ -219,6 +229,27 @@ impl Job {
             Some(sight) => sight.renew(routing, not_begun, cores),
             None => self.sight = self.ask.scope.clone().map(|scope| Box::new(Sight::new(scope, routing))),
         }
+    }
+
+    /// Does a step of a job that needs no index.
+    fn find_series(&mut self, step: &Step<'_>, mut budget: usize) -> Result<(), CommandError> {
+        let cores = step.keyspace.setup().cores;
+        self.follow_changes(0, step.routing, cores);
+        let Work::Series(walk) = &mut self.work else { unreachable!("the work is that of the task") };
+        self.current = None;
+        while let Some(slice) = ones(self.left).next().filter(|_| budget > 0) {
+            match walk.step(slice, step, self.sight.as_deref(), &mut budget)? {
+                true => self.left &= !(1 << slice),
+                false => {
+                    self.current = Some(Current {
+                        slice,
+                        generation: 0,
+                        filled: Box::new(SlotSet::of_home(slice, cores)),
+                    })
+                }
+            }
+        }
+        self.sight.as_deref().map_or(Ok(()), Sight::check)
     }
 
     fn work_some(&mut self, step: &mut Step<'_>, mut budget: usize) -> Result<(), CommandError> {
@@ -255,7 +286,9 @@ impl Job {
                         break;
                     }
                 }
-                (Work::Counted(_) | Work::Run(_), _) => unreachable!("the work is that of the task"),
+                (Work::Counted(_) | Work::Run(_) | Work::Series(_), _) => {
+                    unreachable!("the work is that of the task")
+                }
             }
             self.left &= !(1 << slice);
         }

@@ -8,12 +8,15 @@
 //! Version 2 has a `round`, by which rows are ranked first and loaded later. Anything else is sent in version 1, which gives whole
 //! rows. That also serves for each round of a node that lacks version 2, since whole rows answer all that a round asks.
 //!
+//! TS._PART has the form of version 1, with a database in place of the fingerprint, and a command on time series.
+//!
 //! Slots are pairs of first and last, of two bytes each. `moving` has a slot and a node id for each. A key in `seen` has its length
 //! before it, in four bytes. Numbers are little-endian. An answer is a letter and what `search` has encoded.
 
 use super::held::Held;
 use super::query::{Ask, Task, Told};
 use super::scope::{Gaps, Scope, MOST_SEEN};
+use super::series::Finds;
 use crate::error::CommandError;
 use cluster::NodeId;
 use resp::{Args, Reply, Response};
@@ -51,7 +54,11 @@ pub(super) fn request(
     is_old: bool,
     now_ms: u64,
 ) -> Vec<Vec<u8>> {
-    let name: &[u8] = if matches!(ask.task, Task::Delete) { b"FT._PURGE" } else { b"FT._PART" };
+    let name: &[u8] = match ask.task {
+        Task::Delete => b"FT._PURGE",
+        Task::Series(..) => b"TS._PART",
+        _ => b"FT._PART",
+    };
     let task: &[u8] = if matches!(ask.task, Task::Statistics(_)) { b"count" } else { b"run" };
     let timeout_ms = if ask.until_ms == u64::MAX { 0 } else { ask.until_ms.saturating_sub(now_ms).max(1) };
     let mut statistics = Vec::new();
@@ -142,6 +149,10 @@ fn of_told(told: &Told) -> Vec<u8> {
             statistics.encode(&mut bytes);
         }
         Told::Parts(..) => unreachable!("parts are encoded in steps"),
+        Told::Series(finds) => {
+            bytes.push(b'T');
+            finds.encode(&mut bytes);
+        }
         Told::Deleted => bytes.push(b'D'),
         Told::Failed(error) => bytes.extend([b"E", &*error.text()].concat()),
         Told::Gone => unreachable!("the command begins anew"),
@@ -158,6 +169,7 @@ fn read_told(bytes: &[u8], task: &Task) -> Option<Told> {
         }
         ((b'S', rest), Task::Statistics(_)) => Told::Statistics(Statistics::decode(rest)?),
         ((b'P', rest), Task::Run(..)) => Told::Parts(vec![Part::decode(rest)?], Held::default()),
+        ((b'T', rest), Task::Series(selection, _)) => Told::Series(Box::new(Finds::decode(rest, selection)?)),
         ((b'D', []), Task::Delete) => Told::Deleted,
         ((b'E', text), _) => Told::Failed(CommandError::Bytes(text.to_vec())),
         _ => return None,

@@ -7,6 +7,7 @@
 //!     FT.CURSOR READ      steps of the answer --> [Run --> steps ...]
 //!     FT._PART            the round that is asked for --> steps that encode the parts
 //!     FT.DROPINDEX DD     Delete
+//!     TS.MRANGE           Series --> steps of the answer (`series.rs`)
 //! ```
 //!
 //! The statistics of all slices are added before any scores a document, so that scores do not depend on the number of cores.
@@ -16,7 +17,7 @@ use super::held::Held;
 use super::job::{Job, Step};
 use super::scope::{Gaps, Scope};
 use super::waves::{After, Owners, Waves};
-use super::{part, Defined, Definitions};
+use super::{part, series, Defined, Definitions};
 use crate::error::CommandError;
 use crate::state::budget::Budget;
 use cluster::{NodeId, RoutingMap};
@@ -24,6 +25,9 @@ use resp::{Args, Response};
 use search::{Answer, Figures, Need, Part, Request, Round, Statistics};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+
+/// In the place of an index's id, for the queries on time series.
+const NO_INDEX: u64 = u64::MAX;
 
 /// What each core is to do with its indexes.
 #[derive(Clone, Debug)]
@@ -36,12 +40,14 @@ pub enum Task {
     Run(Arc<Request>, Option<Arc<Statistics>>, Arc<Round>),
     /// To delete the keys of all documents.
     Delete,
+    /// To do a round of a query on time series, which needs no index.
+    Series(Arc<series::Selection>, Arc<series::Round>),
 }
 
 /// A round of a query, for one core.
 #[derive(Clone, Debug)]
 pub struct Ask {
-    /// The id of the index.
+    /// The id of the index, or [`NO_INDEX`].
     pub index: u64,
     /// What to do.
     pub task: Task,
@@ -85,6 +91,8 @@ pub enum Told {
     Statistics(Statistics),
     /// Its parts of the answer, with their memory.
     Parts(Vec<Part>, Held),
+    /// The time series that it has found.
+    Series(Box<series::Finds>),
     /// The deletion has ended.
     Deleted,
     /// The index was dropped or altered meanwhile.
@@ -159,8 +167,10 @@ impl Encoding {
 pub struct Query {
     /// The current round.
     pub ask: Ask,
-    /// The index.
-    pub(crate) index: Defined,
+    /// The index, unless the query is on time series.
+    pub(crate) index: Option<Defined>,
+    /// The answer for a client that asks for time series.
+    pub(crate) series: Option<Box<series::Answer>>,
     /// What has been told in this round.
     pub(crate) told: Vec<Told>,
     /// What this node leaves of the scope that another node has asked for.
@@ -207,11 +217,19 @@ pub enum Next {
 impl Query {
     /// Returns a query that this node answers alone.
     pub(crate) fn new(index: &Defined, task: Task, until_ms: u64) -> Query {
-        let ask = Ask { index: index.id, task, until_ms, scope: None, cancel: Cancel::default() };
+        let mut query = Query::of_series(task, None, until_ms);
+        (query.ask.index, query.index) = (index.id, Some(index.clone()));
+        query
+    }
+
+    /// Does the same for a query without an index. A client's query has an answer.
+    pub(crate) fn of_series(task: Task, answer: Option<series::Answer>, until_ms: u64) -> Query {
+        let ask = Ask { index: NO_INDEX, task, until_ms, scope: None, cancel: Cancel::default() };
         let (told, gaps, old_nodes, encoding, litter) = Default::default();
         Query {
             ask,
-            index: index.clone(),
+            index: None,
+            series: answer.map(Box::new),
             told,
             gaps,
             waves: None,
@@ -250,11 +268,15 @@ impl Query {
             Some(command) => command.iter().map(Vec::as_slice).collect(),
             None => args.iter().collect(),
         };
-        command[1] = self.index.definition.name();
+        self.index.iter().for_each(|index| command[1] = index.definition.name());
+        let subject = match &self.ask.task {
+            Task::Series(selection, _) => selection.db.into(),
+            _ => self.index.as_ref().map_or(0, |index| index.fingerprint),
+        };
         self.old_nodes.iter().for_each(|node| owners.note_old(*node, now_ms));
         let request = |node, scope| {
             let is_old = owners.is_old(node, now_ms);
-            part::request(&self.ask, self.index.fingerprint, &scope, &command, is_old, now_ms)
+            part::request(&self.ask, subject, &scope, &command, is_old, now_ms)
         };
         Wave { here, others: scopes.into_iter().map(|(node, scope)| (node, request(node, scope))).collect() }
     }
@@ -304,7 +326,9 @@ impl Query {
     pub fn end_wave(&mut self, definitions: &Definitions, now_ms: u64) -> Next {
         let Some((_, waves)) = &mut self.waves else { return self.end_round() };
         let is_current = || {
-            definitions.catalog().named(self.index.definition.name()).is_some_and(|it| it.id == self.index.id)
+            let id_of =
+                |index: &Defined| definitions.catalog().named(index.definition.name()).map(|it| it.id);
+            self.index.as_ref().is_none_or(|index| id_of(index) == Some(index.id))
         };
         self.told = match waves.end(matches!(self.ask.task, Task::Figures | Task::Statistics(_)), now_ms) {
             After::End(told) => told,
@@ -354,6 +378,15 @@ impl Query {
     }
 
     fn work_some(&mut self, buffers: &Arc<Budget>, budget: usize) -> Result<Next, CommandError> {
+        if let Some(answer) = &mut self.series {
+            let of_told = |told| if let Told::Series(finds) = told { Some(*finds) } else { None };
+            if self.told.is_empty() || !answer.handle_round(self.told.drain(..).filter_map(of_told).collect())
+            {
+                return answer.step(buffers, budget);
+            }
+            self.ask.task = answer.task();
+            return Ok(Next::Wave);
+        }
         // The claims of the parts end here. The query's own takes their place behind the step.
         let has_parts = !self.told.is_empty();
         let of_told = |told| if let Told::Parts(parts, _) = told { parts } else { Vec::new() };
@@ -395,6 +428,7 @@ impl Query {
             Task::Run(..) => Next::Step,
             // The node that has asked leads the rounds.
             _ if self.ask.scope.is_some() => Next::Reply,
+            Task::Series(..) => Next::Step,
             Task::Statistics(_) => {
                 let mut sum = Statistics::default();
                 for told in self.told.drain(..) {
@@ -421,7 +455,9 @@ impl Query {
             next = match next {
                 Next::Step => self.step(step.budget, now_ms(), search::STEP),
                 Next::Wave => {
-                    let mut job = Job::new(self.ask.clone(), step.indexes.slices());
+                    let all = u64::MAX >> (u64::BITS - u32::from(step.keyspace.setup().cores));
+                    let slices = if self.index.is_some() { step.indexes.slices() } else { all };
+                    let mut job = Job::new(self.ask.clone(), slices);
                     while job.left() != 0 {
                         job.step(&mut step, search::STEP);
                         if job.left() != 0 && self.ask.is_over(now_ms()) {

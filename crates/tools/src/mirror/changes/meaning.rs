@@ -228,7 +228,7 @@ mod tests {
         {
             assert!(!ask(command, |write| write.can_be_replayed(false)), "{command}");
         }
-        for command in ["EVAL x 1 k", "TS.ADD t 1 1", "SELECT x"] {
+        for command in ["EVAL x 1 k", "GRAPH.QUERY g x", "SELECT x"] {
             assert!(matches!(of_command(words(command).args(0)), Meaning::Unknown), "{command}");
         }
     }

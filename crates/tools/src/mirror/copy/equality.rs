@@ -66,6 +66,9 @@ fn are_equal(one: &Value, other: &Value, now_ms: u64) -> bool {
         if let Some((one, other)) = one.downcast().zip(other.downcast()) {
             return have_same_vectors(one, other);
         }
+        if let Some((one, other)) = one.downcast::<timeseries::Series>().zip(other.downcast()) {
+            return one.means_same_as(other);
+        }
     }
     fingerprint(one.as_ref(), now_ms) == fingerprint(other.as_ref(), now_ms)
 }

@@ -1,0 +1,215 @@
+//! The commands that change samples: TS.ADD, TS.MADD, TS.INCRBY, TS.DECRBY and TS.DEL.
+
+use super::access::{change, existing, finite, foresee, natural, series_of};
+use super::create::{defaults, make, Named};
+use super::{links, request, Outcome};
+use crate::error::CommandError;
+use crate::framework::further::Outlook;
+use crate::framework::patch::Call;
+use crate::framework::words::is;
+use crate::framework::{Event, Exec};
+use datatypes::extension::{Undo, Value};
+use datatypes::Decimal;
+use keyspace::Key;
+use resp::{parse_integer, Args, Reply};
+use timeseries::{Added, Policy, Sample, Series};
+
+fn read_time(text: &[u8], now_ms: u64) -> Outcome<u64> {
+    match text {
+        b"*" => Ok(now_ms),
+        _ => natural(text).ok_or_else(|| match parse_integer(text) {
+            Some(_) => CommandError::of_series("invalid timestamp, must be a nonnegative integer"),
+            None => CommandError::of_series("invalid timestamp"),
+        }),
+    }
+}
+
+fn read_sample(args: Args<'_>, at: usize, now_ms: u64) -> Outcome<Sample> {
+    let text = args.get(at + 1);
+    let value =
+        finite(text).or_else(|| is(text.strip_prefix(b"-").unwrap_or(text), "NAN").then_some(f64::NAN));
+    let value = value.ok_or_else(|| CommandError::of_series("invalid value"))?;
+    Ok(Sample { time: read_time(args.get(at), now_ms)?, value })
+}
+
+/// Returns the time of the sample of TS.ADD, TS.INCRBY or TS.DECRBY. `last` is that of the series.
+fn time_of(args: Args<'_>, now_ms: u64, last: Option<Sample>) -> Outcome<u64> {
+    match is(args.get(0), "TS.ADD") {
+        true => read_time(args.get(2), now_ms),
+        false => time_of_increment(Named::read(args, 3)?.time, now_ms, last),
+    }
+}
+
+/// A counter goes on at the time of its last sample while the clock is behind that, as after a failover.
+fn time_of_increment(named: Option<&[u8]>, now_ms: u64, last: Option<Sample>) -> Outcome<u64> {
+    read_time(named.unwrap_or(b"*"), last.map_or(now_ms, |last| last.time.max(now_ms)))
+}
+
+/// Names the destinations that TS.ADD, TS.INCRBY or TS.DECRBY may create or change.
+pub(super) fn further_of_one(outlook: Outlook<'_>, args: Args<'_>, each: &mut dyn FnMut(&[u8])) {
+    let (key, now_ms) = (args.get(1), outlook.now_ms);
+    let entry = outlook.keyspace.find(outlook.db, outlook.keyspace.locate(key), key);
+    if entry.is_none_or(|entry| entry.expiry().is_some_and(|at| at <= now_ms)) {
+        outlook.config.series_compactions().iter().for_each(|rule| each(&links::destination_of(key, rule)));
+    }
+    let Some(series) = entry.and_then(series_of).filter(|series| !series.rules().is_empty()) else { return };
+    if time_of(args, now_ms, series.last()).is_ok_and(|time| series.may_compact(time, true)) {
+        series.rules().iter().for_each(|rule| each(&rule.destination));
+    }
+}
+
+/// Names the destinations that TS.MADD may change.
+pub(super) fn further_of_many(outlook: Outlook<'_>, args: Args<'_>, each: &mut dyn FnMut(&[u8])) {
+    let mut named = std::collections::BTreeSet::new();
+    for at in (1..args.len() - 1).step_by(3) {
+        let Some(series) = foresee(outlook, args.get(at)) else { continue };
+        let time = read_time(args.get(at + 1), outlook.now_ms);
+        if time.is_ok_and(|time| series.may_compact(time, false)) && named.insert(args.get(at)) {
+            series.rules().iter().for_each(|rule| each(&rule.destination));
+        }
+    }
+}
+
+/// Keeps what undoes TS.ADD, TS.INCRBY or TS.DECRBY.
+pub(super) fn before_adding(value: &dyn Value, call: &Call<'_>) -> Option<Box<dyn Undo>> {
+    let series: &Series = value.downcast()?;
+    series.undo_of_add(time_of(call.args, call.now_ms, series.last()).ok()?)
+}
+
+/// A sample that is to be added.
+#[derive(Clone, Copy)]
+struct Addition {
+    sample: Sample,
+    on_duplicate: Option<Policy>,
+    event: Event,
+}
+
+/// Adds a sample, and does the compactions. Returns what has become of it and by which policy, or `None` if there is no key.
+#[inline]
+fn add_to(cx: &mut Exec, key: Key, addition: Addition) -> Outcome<Option<(Added, Policy)>> {
+    let Addition { sample, on_duplicate, event } = addition;
+    links::check_destinations(cx, &key, |series| series.may_compact(sample.time, true))?;
+    let (config, mut compacted) = (cx.config, Vec::new());
+    let added = change(cx, &key, |series| {
+        let policy = on_duplicate
+            .or(series.options().policy)
+            .or_else(|| defaults(config).policy)
+            .unwrap_or(Policy::Block);
+        let added = series.add(sample, policy, &mut compacted)?;
+        Ok(((added, policy), !matches!(added, Added::Ignored(_))))
+    });
+    let added = added.map_err(|error| match error {
+        CommandError::WrongType => CommandError::of_series("the key is not a TSDB key"),
+        other => other,
+    })?;
+    if matches!(added, Some((Added::Last | Added::Late, _))) {
+        links::compact(cx, &key, compacted);
+        cx.changed(key, event, 1);
+    }
+    Ok(added)
+}
+
+/// Does the same, and first creates a series that is not there.
+#[inline]
+fn add_or_create(cx: &mut Exec, key: Key, named: &Named, addition: Addition) -> Outcome<(Added, Policy)> {
+    if let Some(added) = add_to(cx, key, addition)? {
+        return Ok(added);
+    }
+    let (options, rules) = (named.over(defaults(cx.config)), links::rules_of_policy(cx, &key)?);
+    make(cx, key, options, named.labels());
+    links::follow_policy(cx, key, rules, named);
+    Ok(add_to(cx, key, addition)?.expect("it was made"))
+}
+
+/// Logs a sample whose arguments are known, unless it is ignored. Returns the time of the reply.
+fn log_sample(cx: &mut Exec, key: Key, (time, value): (u64, &[u8]), (added, policy): (Added, Policy)) -> i64 {
+    let text = Decimal::new(time as i64);
+    let words = [b"TS.ADD", key.bytes, text.as_bytes(), value, b"ON_DUPLICATE", policy.name().as_bytes()];
+    match added {
+        Added::Ignored(last) => return last as i64,
+        Added::Last => cx.log(&words[..4]),
+        Added::Late => cx.log(&words),
+    }
+    time as i64
+}
+
+/// TS.ADD key timestamp value [ON_DUPLICATE policy], and the options of TS.CREATE.
+pub(super) fn add(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    let (sample, named, key) =
+        (read_sample(args, 2, cx.now.unix_ms())?, Named::read(args, 4)?, cx.key(args, 1));
+    let addition = Addition { sample, on_duplicate: named.on_duplicate, event: Event::TS_ADD };
+    let added = add_or_create(cx, key, &named, addition)?;
+    reply.integer(log_sample(cx, key, (sample.time, args.get(3)), added));
+    Ok(())
+}
+
+/// TS.MADD key timestamp value [key timestamp value ...]. Each sample has its own reply, which may be an error.
+pub(super) fn madd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    if args.len() % 3 != 1 {
+        return Err(CommandError::WrongArity("ts.madd"));
+    }
+    reply.array(args.len() / 3);
+    for at in (1..args.len()).step_by(3) {
+        let key = cx.key(args, at);
+        let time = read_sample(args, at + 1, cx.now.unix_ms()).and_then(|sample| {
+            let added = add_to(cx, key, Addition { sample, on_duplicate: None, event: Event::TS_ADD })?;
+            let added = added.ok_or_else(|| CommandError::of_series("the key is not a TSDB key"))?;
+            Ok(log_sample(cx, key, (sample.time, args.get(at + 2)), added))
+        });
+        match time {
+            Ok(time) => reply.integer(time),
+            Err(error) => reply.error_bytes(&error.text()),
+        }
+    }
+    Ok(())
+}
+
+/// TS.INCRBY key addend [TIMESTAMP timestamp], and the options of TS.CREATE.
+pub(super) fn incrby(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    increment(cx, args, (1.0, Event::TS_INCRBY), reply)
+}
+
+/// TS.DECRBY key subtrahend [TIMESTAMP timestamp], and the options of TS.CREATE.
+pub(super) fn decrby(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    increment(cx, args, (-1.0, Event::TS_DECRBY), reply)
+}
+
+fn increment(cx: &mut Exec, args: Args, (sign, event): (f64, Event), reply: &mut Reply) -> Outcome {
+    let by = finite(args.get(2)).ok_or_else(|| CommandError::of_series("invalid increase/decrease value"))?;
+    let (named, key) = (Named::read(args, 3)?, cx.key(args, 1));
+    let last =
+        cx.keys.find_for_write(&key).map(|entry| existing(Some(entry))).transpose()?.and_then(Series::last);
+    let time = time_of_increment(named.time, cx.now.unix_ms(), last)?;
+    if last.is_some_and(|last| time < last.time) {
+        return Err(CommandError::of_series(
+            "timestamp must be equal to or higher than the maximum existing timestamp",
+        ));
+    }
+    let value = last.map_or(0.0, |last| last.value) + sign * by;
+    if !value.is_finite() {
+        return Err(CommandError::of_series("the result would be NaN or infinite"));
+    }
+    let addition = Addition { sample: Sample { time, value }, on_duplicate: Some(Policy::Last), event };
+    if let (Added::Ignored(last), _) = add_or_create(cx, key, &named, addition)? {
+        reply.integer(last as i64);
+        return Ok(());
+    }
+    cx.log(&[args.get(0), key.bytes, args.get(2), b"TIMESTAMP", Decimal::new(time as i64).as_bytes()]);
+    reply.integer(time as i64);
+    Ok(())
+}
+
+/// TS.DEL key fromTimestamp toTimestamp
+pub(super) fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    let ((from, to), key, mut compacted) =
+        (request::span(args.get(2), args.get(3))?, cx.key(args, 1), Vec::new());
+    links::check_destinations(cx, &key, |_| true)?;
+    let count = change(cx, &key, |series| {
+        Ok(series.delete(from, to, &mut compacted).map(|count| (count, count > 0))?)
+    })?;
+    let count = count.ok_or_else(CommandError::no_series)?;
+    links::compact(cx, &key, compacted);
+    cx.changed(key, Event::TS_DEL, count);
+    reply.integer(count as i64);
+    Ok(())
+}

@@ -1,0 +1,107 @@
+//! The commands that choose series by their labels, and TS._PART, by which another node asks for its part of one.
+//!
+//! They go the way of [search queries](crate::state::search::series). In a transaction or a script one core has all keys, and answers at once.
+
+use super::{request, Outcome};
+use crate::error::CommandError;
+use crate::framework::rights::Call;
+use crate::framework::table::EveryCore;
+use crate::framework::{Exec, Gathered, Table, Visit};
+use crate::state::search::part::{read_order, write_reply};
+use crate::state::search::series::{Answer, Reader, Round};
+use crate::state::search::{has_all_slots, Query, Step, Task, Told};
+use crate::state::Session;
+use config::Config;
+use resp::{Args, Reply};
+use std::sync::Arc;
+
+pub(super) const AT_ONCE: EveryCore = EveryCore {
+    locked: false,
+    check: |cx, args| {
+        request::selection(args, cx.session.db)?;
+        has_all_slots(cx.facts.routing.as_deref())
+            .then_some(())
+            .ok_or_else(CommandError::query_needs_other_shards)
+    },
+    visit: answer_here,
+    finish,
+};
+
+/// Only a transaction or a script would make a tour.
+pub(super) const PART: EveryCore = EveryCore {
+    locked: false,
+    check: |_, _| Err(CommandError::query_needs_other_shards()),
+    visit: |_, _, _| {},
+    finish: |_, _, gathered, reply| {
+        let query = gathered.query.expect("the cores have answered")?;
+        write_reply(&query.told, Vec::new(), &query.gaps, reply);
+        Ok(())
+    },
+};
+
+fn deadline(timeout_ms: u64, now_ms: u64) -> u64 {
+    Some(timeout_ms).filter(|&ms| ms > 0).map_or(u64::MAX, |ms| now_ms.saturating_add(ms))
+}
+
+fn plan(
+    args: Args<'_>,
+    session: &Session,
+    config: &Arc<Config>,
+    is_alone: bool,
+    now_ms: u64,
+) -> Outcome<Query> {
+    let (command, _) = Table::standard().find(args).expect("it is running");
+    let reader = Reader { config: Arc::clone(config), user: session.user, command: command.into() };
+    let answer = Answer::new(request::selection(args, session.db)?, reader, session.protocol, is_alone);
+    Ok(Query::of_series(answer.task(), Some(answer), deadline(config.search_timeout(), now_ms)))
+}
+
+/// Returns the query of a client's command.
+pub(super) fn of_client(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
+    let routing = cx.facts.routing.as_deref();
+    let query = plan(args, cx.session, cx.config, has_all_slots(routing), cx.now.unix_ms())?;
+    Ok(Some(query.of_all_shards(routing)))
+}
+
+/// Returns the query that another node asks for. The order has the database in place of the fingerprint of an index.
+pub(super) fn of_node(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
+    cx.facts.routing.as_ref().ok_or_else(CommandError::not_a_cluster)?;
+    let order = read_order(args).ok_or_else(CommandError::unknown_order)?;
+    let db = u16::try_from(order.fingerprint).map_err(|_| CommandError::unknown_order())?;
+    let call = Call::new(Table::standard().find(args).expect("it is running"), args, cx.session, cx.config);
+    let user = cx.config.users().get(cx.session.user);
+    if user.is_some_and(|user| !user.reads_all_keys_in(&call) || !user.has_database(db.into())) {
+        return Err(CommandError::series_not_permitted());
+    }
+    let task =
+        Task::Series(Arc::new(request::selection(args.from(order.command_at), db)?), Arc::new(Round::First));
+    let mut query = Query::of_series(task, None, deadline(order.timeout_ms, cx.now.unix_ms()));
+    query.ask.scope = Some(Arc::new(order.scope));
+    Ok(Some(query))
+}
+
+fn answer_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
+    if !visit.logs {
+        return;
+    }
+    let now_ms = visit.now.unix_ms();
+    let mut query = plan(args, visit.session, visit.config, true, now_ms);
+    if let Ok(query) = &mut query {
+        let (indexes, budget, keyspace) =
+            (&mut visit.facts.indexes, &visit.facts.node.budget, &mut *visit.keyspace);
+        query.run_at_once(
+            Step { indexes, keyspace, routing: None, budget, now_ms, deleted: &mut |_| () },
+            visit.passed_ms,
+        );
+    }
+    gathered.query = Some(query);
+}
+
+fn finish(_: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Outcome {
+    let Query { mut told, series, .. } = gathered.query.expect("a core has answered")?;
+    if let Some(Told::Failed(error)) = told.pop() {
+        return Err(error);
+    }
+    series.expect("a client has asked").write(reply);
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! The replies follow Redis's documentation and the tests of its clients.
+
+use crate::testing::TestNode;
+
+/// Checks lines of the form `command -> reply`. A reply that ends with `..` is only a beginning.
+#[track_caller]
+fn check(node: &mut TestNode, lines: &str) {
+    for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        let (command, expected) = line.split_once(" -> ").expect("a command and its reply");
+        let reply = node.run(command);
+        match expected.strip_suffix("..") {
+            Some(beginning) => assert!(reply.starts_with(beginning), "{command}: {reply}"),
+            None => assert_eq!(reply, expected, "{command}"),
+        }
+    }
+}
+
+#[test]
+fn duplicates_follow_their_policy_and_old_samples_are_refused() {
+    check(
+        &mut TestNode::new(),
+        "TS.ADD k 100 5 RETENTION 50 -> :100
+        TS.ADD k 100 6 -> -ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode
+        TS.ADD k 100 6 ON_DUPLICATE sum -> :100
+        TS.ADD k 100 nan ON_DUPLICATE max -> -ERR TSDB: Error at upsert..
+        TS.ADD k 49 1 -> -ERR TSDB: Timestamp is older than retention
+        TS.MADD k 50 1.5 k 50 2 none 1 1 k x 1 -> *4 :50 -ERR TSDB: Error at upsert..
+        TS.ADD k 101 NaN -> :101
+        TS.RANGE k - + -> *2 *2 :100 +11 *2 :101 +NaN
+        TS.INCRBY k 1 -> -ERR TSDB: the result would be NaN or infinite
+        TS.ALTER k RETENTION 0 -> +OK
+        TS.DEL k - 100 -> :1
+        TS.ADD k 1 inf -> -ERR TSDB: invalid value
+        TS.ADD k -1 1 -> -ERR TSDB: invalid timestamp, must be a nonnegative integer
+        TS.CREATE k -> -ERR TSDB: key already exists
+        TS.CREATE n CHUNK_SIZE 50 -> -ERR TSDB: CHUNK_SIZE value must be..
+        TS.CREATE n LABELS a -> -ERR TSDB: Couldn't parse LABELS
+        TS.GET n -> -ERR TSDB: the key does not exist
+        SET s 1 -> +OK
+        TS.RANGE s - + -> -WRONGTYPE..
+        TS.ADD s 1 1 -> -ERR TSDB: the key is not a TSDB key",
+    );
+}
+
+#[test]
+fn near_samples_are_ignored_also_if_the_option_follows_the_labels() {
+    check(
+        &mut TestNode::new(),
+        "TS.ADD k 1000 1 DUPLICATE_POLICY last LABELS retention long IGNORE 5 10 -> :1000
+        TS.ADD k 1004 3 -> :1000
+        TS.INCRBY k 10.5 TIMESTAMP 1000 -> :1000
+        TS.DECRBY k 1 TIMESTAMP 999 -> -ERR TSDB: timestamp must be equal to or higher..
+        TS.GET k -> *2 :1000 +11.5",
+    );
+}
+
+#[test]
+fn the_log_has_what_the_clock_and_the_configuration_have_decided() {
+    let mut node = TestNode::new();
+    node.configure("ts-duplicate-policy", "max");
+    node.configure("ts-compaction-policy", "sum:1s:1h");
+    let (now, options) =
+        (crate::testing::NOW_MS, "ENCODING COMPRESSED CHUNK_SIZE 4096 DUPLICATE_POLICY max IGNORE 0 0.0");
+    node.check_log(
+        "TS.ADD k * 1 LABELS a b",
+        &format!(
+            "TS.CREATE k RETENTION 0 {options} LABELS a b ; \
+             TS.CREATE k_SUM_1000 RETENTION 3600000 {options} LABELS a b aggregation SUM time_bucket 1000 ; \
+             TS.CREATERULE k k_SUM_1000 AGGREGATION sum 1000 0 ; TS.ADD k {now} 1"
+        ),
+    );
+    node.check_log("TS.MADD k * 2 none 1 1", &format!("TS.ADD k {now} 2 ON_DUPLICATE max"));
+    node.check_log("TS.INCRBY k 0.1", &format!("TS.INCRBY k 0.1 TIMESTAMP {now}"));
+    node.check_log("TS.DEL k 0 1", "");
+    assert!(config::series::AGGREGATORS
+        .iter()
+        .all(|name| timeseries::Aggregator::named(name.as_bytes()).is_some()));
+}
+
+#[test]
+fn ranges_have_buckets_and_filters() {
+    check(
+        &mut TestNode::new(),
+        "TS.ADD k 15 1 -> :15
+        TS.MADD k 17 4 k 41 3 k 43 5 -> *3 :17 :41 :43
+        TS.RANGE k - + AGGREGATION min,max 10 BUCKETTIMESTAMP ~ -> *2 *3 :15 +1 +4 *3 :45 +3 +5
+        TS.REVRANGE k 0 100 AGGREGATION last,sum,avg 10 EMPTY COUNT 2 -> *2 *4 :40 +5 +8 +4 *4 :30 +4 +0 +NaN
+        TS.RANGE k 16 42 ALIGN - AGGREGATION count 20 -> *2 *2 :16 +1 *2 :36 +1
+        TS.RANGE k - + FILTER_BY_TS 43 15 17 FILTER_BY_VALUE 2 9 -> *2 *2 :17 +4 *2 :43 +5
+        TS.RANGE k 9 1 -> *0
+        TS.RANGE k - + ALIGN 1 -> -ERR TSDB: ALIGN parameter can only be used with AGGREGATION
+        TS.RANGE k - + AGGREGATION avg 0 -> -ERR TSDB: bucketDuration must be greater than zero
+        TS.ADD o 17 9 -> :17
+        TS.NREVRANGE 2 k o - 20 -> *2 *2 :17 *2 +4 +9 *2 :15 *2 +1 +NaN
+        TS.NRANGE 2 k o - 20 AGGREGATION min,max sum 100 -> *1 *2 :0 *3 +1 +4 +9
+        TS.READ k 41 MAX_COUNT 1 -> *1 *2 :41 +3
+        TS.READ none - -> *0
+        TS.ADD k 9223372036854775807 1 -> :9223372036854775807
+        TS.RANGE k - + AGGREGATION twa 9223372036854775807 BUCKETTIMESTAMP + -> *2 *2 :9223372036854775807..
+        TS.RANGE k - + AGGREGATION sum 1 EMPTY -> -ERR TSDB: EMPTY would report more than 1000000 empty buckets",
+    );
+}
+
+#[test]
+fn a_rule_holds_while_both_keys_name_each_other() {
+    let mut node = TestNode::new();
+    check(
+        &mut node,
+        "TS.CREATE a -> +OK
+        TS.CREATE b -> +OK
+        TS.CREATE c -> +OK
+        TS.CREATERULE a b AGGREGATION sum 10 -> +OK
+        TS.CREATERULE c b AGGREGATION sum 10 -> -ERR TSDB: the destination key already has a src rule
+        TS.CREATERULE b c AGGREGATION sum 10 -> -ERR TSDB: the source key already has a source rule
+        TS.CREATERULE c a AGGREGATION sum 10 -> -ERR TSDB: the destination key already has a dst rule
+        TS.MADD a 1 1 a 2 3 a 11 7 a 13 1 -> *4 :1 :2 :11 :13
+        TS.RANGE b - + LATEST -> *2 *2 :0 +4 *2 :10 +8
+        TS.GET b -> *2 :0 +4
+        RENAME b d -> -ERR TSDB: the key has a compaction rule..
+        COPY a copy -> :1
+        TS.ADD copy 20 1 -> :20
+        TS.GET b -> *2 :0 +4",
+    );
+    let events = |node: &mut TestNode, line| {
+        Vec::from_iter(node.events(line).1.iter().map(|one| one.event.name())).join(" ")
+    };
+    assert_eq!(events(&mut node, "TS.ADD a 20 1"), "ts.add:dest ts.add");
+    check(
+        &mut node,
+        "DEL b -> :1
+        TS.CREATE b -> +OK
+        TS.ADD a 30 1 -> :30
+        TS.GET b -> *0
+        TS.CREATERULE c b AGGREGATION max 10 -> +OK
+        DEL c -> :1
+        TS.DELETERULE c b -> +OK
+        TS.DELETERULE c b -> -ERR TSDB: the key does not exist
+        RENAME b d -> +OK",
+    );
+    assert!(node.run("TS.INFO a").contains("+sourceKey $-1 +rules *0"));
+}

@@ -1,0 +1,54 @@
+//! The errors of the commands on time series. A text is that of Redis where its documentation or the tests of clients show it.
+
+use super::{fixed, CommandError};
+use timeseries::{BadFilter, Refused, TooManyEmpty, MOST_EMPTY};
+
+impl From<Refused> for CommandError {
+    fn from(refused: Refused) -> CommandError {
+        CommandError::of_series(match refused {
+            Refused::TooOld => "Timestamp is older than retention",
+            Refused::Duplicate => "Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode",
+            Refused::Nan => "Error at upsert, the policies MIN, MAX and SUM cannot join a number with NaN",
+            Refused::BucketTooOld => {
+                "When a series has compactions, deleting samples or compaction buckets beyond the series retention period is not possible"
+            }
+        })
+    }
+}
+
+impl From<BadFilter> for CommandError {
+    fn from(bad: BadFilter) -> CommandError {
+        CommandError::of_series(match bad {
+            BadFilter::Syntax => "failed parsing labels",
+            BadFilter::NoValue => "please provide at least one matcher",
+        })
+    }
+}
+
+impl From<TooManyEmpty> for CommandError {
+    fn from(_: TooManyEmpty) -> CommandError {
+        CommandError::of_series(&format!("EMPTY would report more than {MOST_EMPTY} empty buckets"))
+    }
+}
+
+impl CommandError {
+    /// Returns an error with the beginning that those of time series have.
+    pub(crate) fn of_series(text: &str) -> CommandError {
+        CommandError::Bytes(format!("ERR TSDB: {text}").into_bytes())
+    }
+
+    /// There is no time series under the key.
+    pub fn no_series() -> CommandError {
+        fixed("ERR TSDB: the key does not exist")
+    }
+
+    /// A filter matches a series that the user may not read.
+    pub fn series_not_permitted() -> CommandError {
+        fixed("NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter")
+    }
+
+    /// The other end of a rule may have moved to another node, key by key.
+    pub fn linked_series_moves() -> CommandError {
+        fixed("TRYAGAIN TSDB: the slot of a compaction rule is being migrated")
+    }
+}

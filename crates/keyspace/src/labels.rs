@@ -1,0 +1,179 @@
+//! Finds the values that have a label, such as time series, without a look at other keys.
+//!
+//! Each slot of a database has its own index, which travels with its table. The index has only hashes, so the reader checks the labels
+//! of what it finds. A value counts the memory of its entries as its own.
+
+use crate::database::{GROUP, GROUPS};
+use crate::entry::Entry;
+use crate::keyspace::Keyspace;
+use crate::place::{hash, Place};
+use crate::record::Record;
+use crate::value::{ValueRef, ValueType};
+use datatypes::extension::{ExtensionRef, Label};
+use slot::Slot;
+use std::collections::BTreeSet;
+use std::ops::Bound;
+
+/// The summary of a slot with at most so many entries is made anew when it loses one.
+const FEW: usize = 128;
+
+/// The hash of a label's name and value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Term(u64);
+
+impl Term {
+    fn of(seed: u64, name: &[u8], value: &[u8]) -> Term {
+        Term(hash(hash(seed, name), value))
+    }
+
+    /// Returns the word and the two bits that stand for the term in a summary.
+    fn bits(self) -> (usize, u64) {
+        (self.0 as usize % 4, 1 << (self.0 >> 8 & 63) | 1 << (self.0 >> 16 & 63))
+    }
+}
+
+/// A label of a key: its term, and the hash of the key. A walk over a slot's index goes on behind one.
+pub type Labelled = (Term, u64);
+
+/// The index of one slot.
+#[derive(Default)]
+pub(crate) struct SlotLabels {
+    /// Has the bits of all terms, so that a query passes most slots without a look at their entries.
+    summary: [u64; 4],
+    entries: BTreeSet<Labelled>,
+}
+
+impl SlotLabels {
+    pub fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    fn summarize(&mut self, term: Term) {
+        let (word, bits) = term.bits();
+        self.summary[word] |= bits;
+    }
+
+    fn may_have(&self, term: Term) -> bool {
+        let (word, bits) = term.bits();
+        self.summary[word] & bits == bits
+    }
+}
+
+/// The indexes of a database, by groups of slots.
+pub(crate) struct Labels([Option<Box<[SlotLabels; GROUP]>>; GROUPS]);
+
+impl Labels {
+    pub const NONE: Labels = Labels([const { None }; GROUPS]);
+
+    /// Takes out the index of a slot, if it has entries.
+    pub fn take(&mut self, slot: Slot) -> Option<SlotLabels> {
+        let labels = &mut self.0[slot.index() / GROUP].as_mut()?[slot.index() % GROUP];
+        (!labels.entries.is_empty()).then(|| std::mem::take(labels))
+    }
+
+    pub fn of_mut(&mut self, slot: Slot) -> &mut SlotLabels {
+        let new = || Box::new(std::array::from_fn(|_| SlotLabels::default()));
+        &mut self.0[slot.index() / GROUP].get_or_insert_with(new)[slot.index() % GROUP]
+    }
+
+    pub fn exchange_group(&mut self, other: &mut Labels, group: usize) {
+        std::mem::swap(&mut self.0[group], &mut other.0[group]);
+    }
+
+    fn of(&self, slot: Slot) -> Option<&SlotLabels> {
+        Some(&self.0[slot.index() / GROUP].as_ref()?[slot.index() % GROUP])
+    }
+}
+
+fn labels_of(entry: Entry<'_>) -> &[Label] {
+    match entry.value() {
+        ValueRef::Extension(ExtensionRef::Large(boxed)) => boxed.labels(),
+        _ => &[],
+    }
+}
+
+impl Keyspace {
+    /// Returns the term of a label.
+    pub fn term(&self, name: &[u8], value: &[u8]) -> Term {
+        Term::of(self.setup().hash_seed, name, value)
+    }
+
+    /// Returns the first slot of a slice, from a number on, that may have a term of each list in a database. Without any list, all
+    /// slots with labels count.
+    pub fn next_labelled_slot(&self, db: u16, slice: u8, from: u16, lists: &[Vec<Term>]) -> Option<Slot> {
+        let groups = &self.databases.get(usize::from(db))?.as_ref()?.labels.0;
+        let is_wanted = |labels: &SlotLabels| {
+            !labels.entries.is_empty()
+                && lists.iter().all(|terms| terms.iter().any(|&term| labels.may_have(term)))
+        };
+        slot::rows_of(slice, self.setup().cores).find_map(|first| {
+            let numbered = (first.get()..).zip(groups[first.index() / GROUP].as_ref()?.iter());
+            let mut coming = numbered.skip(from.saturating_sub(first.get()).into());
+            coming.find(|(_, labels)| is_wanted(labels)).and_then(|(number, _)| Slot::new(number))
+        })
+    }
+
+    /// Returns the next label in a slot that has one of these terms, which ascend, or any term if there is none.
+    pub fn next_labelled(
+        &self,
+        db: u16,
+        slot: Slot,
+        terms: &[Term],
+        after: Option<Labelled>,
+    ) -> Option<Labelled> {
+        let entries = &self.databases.get(usize::from(db))?.as_ref()?.labels.of(slot)?.entries;
+        let mut from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        loop {
+            let next = *entries.range((from, Bound::Unbounded)).next()?;
+            match terms.binary_search(&next.0) {
+                Err(at) if !terms.is_empty() => from = Bound::Included((*terms.get(at)?, 0)),
+                _ => return Some(next),
+            }
+        }
+    }
+
+    /// Returns the key that a label belongs to, expired or not.
+    pub fn labelled_entry(&self, db: u16, slot: Slot, (_, of_key): Labelled) -> Option<Entry<'_>> {
+        let (seed, prefix) =
+            (self.setup().hash_seed, crate::Cursor::of(Place { slot, hash: of_key }).prefix());
+        let mut found = None;
+        self.databases.get(usize::from(db))?.as_ref()?.slots[slot.index()].walk(
+            &|key| hash(seed, key),
+            prefix,
+            1,
+            |hash, record| found = found.or((hash == of_key).then_some(record)),
+        );
+        found.map(|record| self.entry(record))
+    }
+
+    /// Adds the labels of a value that is stored, or removes those of one that is about to leave.
+    #[inline]
+    pub(crate) fn index_labels(&mut self, db: u16, at: Place, record: Record, is_stored: bool) {
+        if record.is_boxed() && record.value_type() == ValueType::Extension && !record.is_lent() {
+            self.index_labels_of_extension(db, at, record, is_stored);
+        }
+    }
+
+    #[inline(never)]
+    fn index_labels_of_extension(&mut self, db: u16, at: Place, record: Record, is_stored: bool) {
+        let (seed, labels) = (self.setup().hash_seed, labels_of(record.entry()));
+        if labels.is_empty() {
+            return;
+        }
+        let index = self.database(db).labels.of_mut(at.slot);
+        for term in labels.iter().map(|(name, value)| Term::of(seed, name, value)) {
+            if is_stored {
+                index.entries.insert((term, at.hash));
+                index.summarize(term);
+            } else {
+                index.entries.remove(&(term, at.hash));
+            }
+        }
+        if !is_stored && index.entries.len() <= FEW {
+            let SlotLabels { entries, .. } = std::mem::take(index);
+            entries.iter().for_each(|&(term, _)| index.summarize(term));
+            // An empty tree keeps its root.
+            index.entries = if entries.is_empty() { BTreeSet::new() } else { entries };
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! Time series where they need more than one key: labels and rules across cores and shards, and the values of Redis.
+
+use ringslot_tests::client::Client;
+use ringslot_tests::nodes::join_halves;
+use ringslot_tests::replicas::{follow, info, wait_in_sync};
+use ringslot_tests::reply::Value;
+use ringslot_tests::server::Setup;
+use ringslot_tests::values::args;
+use ringslot_tests::wait;
+use std::time::Duration;
+
+const PAIRS: usize = 12;
+
+fn call(client: &mut Client, line: &str) -> Value {
+    client.call(&args(line))
+}
+
+/// Returns the texts and numbers of a reply, with brackets around each list.
+fn flat(value: &Value) -> String {
+    match value {
+        Value::Integer(number) => number.to_string(),
+        Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(flat)).join(" ")),
+        other => other.text(),
+    }
+}
+
+#[track_caller]
+fn check(client: &mut Client, line: &str, expected: &str) {
+    assert_eq!(flat(&call(client, line)), expected, "{line}");
+}
+
+fn on_all_cores() -> Setup {
+    Setup::subject(4).with("min-active-cores", "all").with("repl-diskless-sync-delay", "0")
+}
+
+/// Makes sources with a rule each. Most destinations are on another core.
+fn make_pairs(client: &mut Client) {
+    for pair in 0..PAIRS {
+        call(client, &format!("TS.CREATE raw:{pair} LABELS kind raw")).ok();
+        call(client, &format!("TS.CREATE sum:{pair} LABELS kind sum")).ok();
+        call(client, &format!("TS.CREATERULE raw:{pair} sum:{pair} AGGREGATION sum 10")).ok();
+    }
+}
+
+#[test]
+fn labels_follow_every_change_of_a_key() {
+    let server = on_all_cores().start();
+    let mut client = server.client();
+    for (change, keys) in [
+        ("TS.ADD a 1 1 LABELS room x floor 1", "[a]"),
+        ("COPY a b", "[a b]"),
+        ("EXPIRE a 1000", "[a b]"),
+        ("RENAME a c", "[b c]"),
+        ("TS.ALTER b LABELS room y", "[c]"),
+        ("TS.ALTER b LABELS room x", "[b c]"),
+        ("DEBUG RELOAD", "[b c]"),
+        ("SET c text", "[b]"),
+        ("MOVE b 1", "[]"),
+        ("SWAPDB 0 1", "[b]"),
+        ("PEXPIREAT b 1", "[]"),
+        ("TS.CREATE b LABELS room x", "[b]"),
+        ("FLUSHDB", "[]"),
+    ] {
+        assert!(!call(&mut client, change).is_error(), "{change}");
+        check(&mut client, "TS.QUERYINDEX room=(x,z)", keys);
+        let in_script = client.call(&["EVAL", "return redis.call('TS.QUERYINDEX', 'room=x')", "0"]);
+        assert_eq!(flat(&in_script), keys, "{change}");
+    }
+}
+
+#[test]
+fn a_closed_bucket_is_there_for_the_next_command_in_every_way_to_send_it() {
+    let primary = on_all_cores().with("appendonly", "yes").start();
+    let replica = on_all_cores().with("ts-compaction-policy", "max:1s:0s").start();
+    let (mut client, mut copy) = (primary.client(), replica.client());
+    make_pairs(&mut client);
+    follow(&mut copy, primary.port());
+    for round in 0..40 {
+        for pair in 0..PAIRS {
+            let (source, get) = (format!("raw:{pair}"), args(&format!("TS.GET sum:{pair}")));
+            let (time, value) = ((10 * round).to_string(), round.to_string());
+            let add = args(&format!("TS.ADD {source} {time} {value}"));
+            let script =
+                "redis.call('TS.ADD', KEYS[1], ARGV[1], ARGV[2]) return redis.call('TS.GET', ARGV[3])";
+            let last = match (round + pair) % 4 {
+                0 => client.pipeline(&[add, get])[1].clone(),
+                1 => client.pipeline(&[args("MULTI"), add, get, args("EXEC")])[3].items()[1].clone(),
+                2 => client.call(&["EVAL", script, "1", &source, &time, &value, &format!("sum:{pair}")]),
+                _ => client.pipeline(&[args(&format!("TS.MADD none 1 1 {source} {time} {value}")), get])[1]
+                    .clone(),
+            };
+            let expected =
+                round.checked_sub(1).map_or("[]".into(), |before| format!("[{} {before}]", 10 * before));
+            assert_eq!(flat(&last), expected, "round {round} of pair {pair}");
+        }
+        if round % 10 == 5 {
+            call(&mut client, "BGREWRITEAOF");
+        }
+    }
+    check(&mut client, "TS.GET sum:3 LATEST", "[390 39]");
+    check(
+        &mut client,
+        "TS.MRANGE 380 + LATEST FILTER kind=sum GROUPBY kind REDUCE sum",
+        "[[kind=sum [] [[380 456] [390 468]]]]",
+    );
+    wait_in_sync(&mut client, &mut copy);
+    let digest = call(&mut client, "DEBUG DIGEST");
+    assert_eq!(call(&mut copy, "DEBUG DIGEST"), digest, "the replica");
+    assert_eq!(call(&mut primary.crash().start_again().client(), "DEBUG DIGEST"), digest, "the AOF");
+}
+
+#[test]
+fn a_snapshot_has_the_destinations_as_they_were_when_it_began() {
+    let server = on_all_cores().with("save", "").start();
+    let mut client = server.client();
+    make_pairs(&mut client);
+    call(&mut client, "DEBUG POPULATE 20000").ok();
+    let add = |time| Vec::from_iter((0..PAIRS).map(|pair| args(&format!("TS.ADD raw:{pair} {time} 1"))));
+    client.pipeline(&add(0));
+    client.pipeline(&[vec![args("BGSAVE")], add(10)].concat());
+    wait::until_ok("the snapshot", Duration::from_secs(60), || {
+        Some(())
+            .filter(|()| info(&mut client, "persistence", "rdb_bgsave_in_progress") == "0")
+            .ok_or("it runs".to_owned())
+    });
+    let server = server.crash().start_again();
+    let mut client = server.client();
+    for pair in 0..PAIRS {
+        // The snapshot may begin a moment after its command is answered.
+        let has_closed = flat(&call(&mut client, &format!("TS.GET raw:{pair}"))) == "[10 1]";
+        check(&mut client, &format!("TS.GET sum:{pair}"), if has_closed { "[0 1]" } else { "[]" });
+    }
+}
+
+#[test]
+fn a_query_has_the_series_of_all_shards() {
+    let servers = [(); 2].map(|()| Setup::subject(2).cluster().start());
+    join_halves(&servers[0], &servers[1]);
+    let mut clients = servers.each_ref().map(|server| server.client());
+    for (key, labels) in
+        [("{a}", "room x"), ("{a}sum", "room y"), ("{b}", "room x"), ("{b}2", "room z floor 1")]
+    {
+        let replies =
+            clients.each_mut().map(|client| call(client, &format!("TS.ADD {key} 5 2 LABELS all 1 {labels}")));
+        assert_eq!(replies.iter().filter(|reply| reply.is_error()).count(), 1);
+    }
+    assert!(call(&mut clients[1], "TS.CREATERULE {a} {b} AGGREGATION sum 10").text().contains("CROSSSLOT"));
+    call(&mut clients[1], "TS.CREATERULE {a} {a}sum AGGREGATION sum 10").ok();
+    call(&mut clients[1], "TS.ADD {a} 17 3");
+    for client in &mut clients {
+        check(client, "TS.QUERYINDEX all=1 floor=", "[{a} {a}sum {b}]");
+        check(client, "TS.QUERYLABELS VALUES room", "[x y z]");
+        check(
+            client,
+            "TS.MGET LATEST SELECTED_LABELS room FILTER room=(y,z)",
+            "[[{a}sum [[room y]] [10 3]] [{b}2 [[room z]] [5 2]]]",
+        );
+        check(
+            client,
+            "TS.MREVRANGE - + AGGREGATION min,max 10 COUNT 1 FILTER room=x",
+            "[[{a} [] [[10 3 3]]] [{b} [] [[0 2 2]]]]",
+        );
+        let group = "[[room=x [[room x] [__reducer__ sum] [__source__ {a},{b}]] [[5 4] [17 3]]]]";
+        check(client, "TS.MRANGE - + WITHLABELS FILTER room=x GROUPBY room REDUCE sum", group);
+    }
+    call(&mut clients[0], "ACL SETUSER app on nopass ~{b}* +@all").ok();
+    call(&mut clients[0], "AUTH app any").ok();
+    check(&mut clients[0], "TS.QUERYINDEX room=z", "[{b}2]");
+    assert!(call(&mut clients[0], "TS.MGET FILTER room=x").text().starts_with("NOPERM"));
+}
+
+#[test]
+fn a_read_waits_for_enough_samples_or_for_its_timeout() {
+    let server = on_all_cores().start();
+    let (mut reader, mut writer) = (server.client(), server.client());
+    call(&mut writer, "TS.ADD k 1 1");
+    let block = |reader: &mut Client, writer: &mut Client, line: &str| {
+        reader.send(&args(line)).expect("the server listens");
+        wait::until_ok("the wait", Duration::from_secs(60), || {
+            Some(())
+                .filter(|()| info(writer, "clients", "blocked_clients") == "1")
+                .ok_or("nobody waits".to_owned())
+        });
+    };
+    block(&mut reader, &mut writer, "TS.READ k $ BLOCK 0 2");
+    writer.pipeline(&[args("TS.ADD k 2 5"), args("TS.ADD k 3 6")]);
+    assert_eq!(flat(&reader.try_read().expect("a reply")), "[[2 5] [3 6]]");
+    check(&mut reader, "TS.READ k + BLOCK 20 5", "[[3 6]]");
+    block(&mut reader, &mut writer, "TS.READ k 4 BLOCK 0 1");
+    call(&mut writer, "DEL k");
+    assert_eq!(flat(&reader.try_read().expect("a reply")), "[]");
+}
