@@ -20,7 +20,7 @@ fn restore(hex: &str) -> Result<Series, Corrupt> {
     let digits: Vec<u8> = hex.chars().filter_map(|digit| Some(digit.to_digit(16)? as u8)).collect();
     let mut payload: Vec<u8> = digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect();
     rdb::dump::seal(rdb::dump::COMMON_VERSION, 0, &mut payload);
-    let Value::Extension(value) = rdb::payload::restore(&payload, &Limits::default())? else {
+    let Value::Extension(value) = rdb::restore(&payload, &Limits::with_seed(1))? else {
         panic!("another type")
     };
     Ok(value.downcast::<Series>().expect("a series").clone())

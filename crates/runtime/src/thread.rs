@@ -200,6 +200,19 @@ pub fn wait_for_stop() -> io::Result<i32> {
     sys::wait_signal(&STOP_SIGNALS)
 }
 
+/// Returns the path by which other threads can read the state of this one.
+pub(crate) fn own_stat() -> Option<std::path::PathBuf> {
+    fs::canonicalize("/proc/thread-self/stat").ok()
+}
+
+/// Returns whether the thread of such a path runs, or waits for a processor.
+pub(crate) fn is_runnable(stat: &std::path::Path) -> bool {
+    // The state follows the thread's name, which stands in parentheses and has 15 bytes at most.
+    let mut text = [0; 64];
+    let _ = fs::File::open(stat).and_then(|mut file| file.read(&mut text));
+    text.iter().rposition(|&byte| byte == b')').and_then(|end| text.get(end + 2)) == Some(&b'R')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -210,5 +223,18 @@ mod tests {
         let of_another = std::thread::spawn(awake).join().unwrap();
         assert!(of_another.ran_us < awake().ran_us);
         assert!(waited_ns().is_some());
+    }
+
+    #[test]
+    fn a_thread_is_runnable_until_it_sleeps() {
+        assert!(is_runnable(&own_stat().expect("a path")));
+        let ((tell, told), (stop, stopped)) = (std::sync::mpsc::channel(), std::sync::mpsc::channel::<()>());
+        let sleeper = std::thread::spawn(move || (tell.send(own_stat()), stopped.recv()));
+        let stat = told.recv().ok().flatten().expect("a path");
+        while is_runnable(&stat) {
+            std::thread::yield_now();
+        }
+        assert!(stat.exists());
+        drop((stop, sleeper));
     }
 }

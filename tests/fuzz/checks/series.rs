@@ -61,10 +61,8 @@ pub fn check(input: &[u8]) {
     for (at, number) in changes {
         let time = number & LATEST_TIME;
         match at % 4 {
-            0 => drop(series.delete(time / 2, time, &mut Vec::new())),
-            _ => {
-                drop(series.add(Sample { time, value: f64::from_bits(number) }, Policy::Sum, &mut Vec::new()))
-            }
+            0 => _ = series.delete(time / 2, time, &mut Vec::new()),
+            _ => _ = series.add(Sample { time, value: f64::from_bits(number) }, Policy::Sum, &mut Vec::new()),
         }
         let range =
             Range { from: time / 3, is_reverse: at % 2 == 0, aggregation: aggregation.clone(), ..Range::ALL };

@@ -5,6 +5,7 @@ use crate::data::processor::Cpus;
 use crate::processors::MOST_CORES;
 use crate::sys;
 use std::os::fd::RawFd;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 use std::sync::OnceLock;
 
@@ -22,7 +23,9 @@ struct Core {
     bell: Bell,
     /// The clock of the processor time of its thread.
     clock: OnceLock<sys::ThreadClock>,
-    /// What that clock showed at an earlier look.
+    /// The file that tells the state of that thread.
+    stat: OnceLock<PathBuf>,
+    /// What the clock showed when the thread was last seen asleep.
     ran_ns: AtomicU64,
 }
 
@@ -34,6 +37,7 @@ impl Peers {
             stand_in: AtomicI32::new(-1),
             bell,
             clock: OnceLock::new(),
+            stat: OnceLock::new(),
             ran_ns: 0.into(),
         };
         Peers { cores: bells.map(core).collect(), cpus }
@@ -43,6 +47,7 @@ impl Peers {
     pub(super) fn join(&self, core: usize, events: RawFd) {
         self.cores[core].events.store(events, Ordering::Release);
         let _ = sys::ThreadClock::own().map(|clock| self.cores[core].clock.set(clock));
+        let _ = crate::thread::own_stat().map(|stat| self.cores[core].stat.set(stat));
     }
 
     /// Notes that the loop of a core has ended.
@@ -91,13 +96,21 @@ impl Peers {
         members(cores).filter(|&core| files[core].revents != 0).fold(0, |cores, core| cores | 1 << core)
     }
 
-    /// Returns those of the given cores whose threads are on a processor: their CPU time passes between two looks.
+    /// Returns those of the given cores whose threads have woken: they are on a processor, or have lost it before they could sleep again.
     pub(super) fn running(&self, cores: u64) -> u64 {
         let runs = |&core: &usize| {
-            let Core { clock, ran_ns, .. } = &self.cores[core];
+            let Core { clock, stat, ran_ns, .. } = &self.cores[core];
             let Some(clock) = clock.get() else { return false };
             let now_ns = clock.read_ns();
-            ran_ns.swap(now_ns, Ordering::Relaxed) != now_ns && clock.read_ns() != now_ns
+            if ran_ns.load(Ordering::Relaxed) == now_ns {
+                return false;
+            }
+            let runs =
+                clock.read_ns() != now_ns || stat.get().is_some_and(|stat| crate::thread::is_runnable(stat));
+            if !runs {
+                ran_ns.store(now_ns, Ordering::Relaxed);
+            }
+            runs
         };
         members(cores).filter(runs).fold(0, |cores, core| cores | 1 << core)
     }
