@@ -8,10 +8,14 @@ mod encode;
 mod number;
 
 use std::cell::Cell;
+use std::ffi::CStr;
 
 use super::cast::to_i64;
 use super::stack::{Failure, Function, Index, Lent, Line, Outcome, Stack, Value};
 use super::until_zero;
+
+/// The field of a metatable that makes a table an array, as in Redis 8.
+const ARRAY_MARK: &CStr = c"__is_cjson_array";
 
 /// What the functions of one library share.
 #[derive(Default)]
@@ -36,6 +40,8 @@ struct Settings {
     encode_invalid_numbers: Cell<i32>,
     /// Whether numbers that are not JSON are read.
     decode_invalid_numbers: Cell<i32>,
+    /// Whether each array that is read gets a metatable with [`ARRAY_MARK`].
+    decode_array_with_array_mt: Cell<i32>,
     /// How many digits a number has at most.
     encode_number_precision: Cell<i32>,
     /// Whether the buffer of `encode` is kept for the next call.
@@ -52,6 +58,7 @@ impl Default for Settings {
             decode_max_depth: Cell::new(1000),
             encode_invalid_numbers: Cell::new(0),
             decode_invalid_numbers: Cell::new(1),
+            decode_array_with_array_mt: Cell::new(0),
             encode_number_precision: Cell::new(14),
             encode_keep_buffer: Cell::new(1),
         }
@@ -81,6 +88,9 @@ pub(super) fn push(stack: &mut Stack<'_>) {
         }),
         Function::new("decode_invalid_numbers", |stack, state: &State| {
             one_choice(stack, &state.settings.decode_invalid_numbers, &[b"off", b"on"])
+        }),
+        Function::new("decode_array_with_array_mt", |stack, state: &State| {
+            one_choice(stack, &state.settings.decode_array_with_array_mt, &[b"off", b"on"])
         }),
         Function::new("new", |stack, _: &State| {
             push(stack);

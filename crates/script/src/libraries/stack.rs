@@ -27,7 +27,7 @@
 #![allow(unsafe_code)]
 
 use std::cell::{Cell, UnsafeCell};
-use std::ffi::{c_int, c_void};
+use std::ffi::{c_int, c_void, CStr};
 use std::fmt::{self, Write};
 use std::marker::PhantomData;
 use std::ptr::{self, NonNull};
@@ -293,6 +293,40 @@ impl<'call> Stack<'call> {
         self.shrink(2, table);
         // SAFETY: there are a key and a value above the table.
         unsafe { ffi::lua_rawset(self.state, table) }
+    }
+
+    /// Takes the table on top, and makes it the metatable of another one.
+    pub(super) fn set_metatable(&mut self, table: Index) {
+        self.check_table(table);
+        self.check_table(self.height);
+        self.shrink(1, table);
+        // SAFETY: both values are tables.
+        unsafe { ffi::lua_setmetatable(self.state, table) };
+    }
+
+    /// Returns whether a value has a metatable in which a field is neither nil nor false. Allocates, and may call the `__index` of that
+    /// metatable's own metatable.
+    #[inline]
+    pub(super) fn has_metafield(&mut self, index: Index, name: &CStr) -> bool {
+        self.check(index);
+        assert!(self.height + 2 <= self.room, "no room was reserved");
+        // SAFETY: the index was checked, and there is room for the two values, which are removed again.
+        unsafe {
+            if ffi::lua_getmetatable(self.state, index) == 0 {
+                return false;
+            }
+            ffi::lua_getfield_(self.state, -1, name.as_ptr());
+            let is_set = ffi::lua_toboolean(self.state, -1) != 0;
+            ffi::lua_settop(self.state, self.height);
+            is_set
+        }
+    }
+
+    /// Returns `#table`.
+    pub(super) fn length(&self, table: Index) -> i32 {
+        self.check_table(table);
+        // SAFETY: the value is a table.
+        unsafe { ffi::lua_objlen(self.state, table) as i32 }
     }
 
     /// Removes values from the top.

@@ -11,7 +11,7 @@
 use super::super::stack::{Buffer, Failure, Outcome, Stack};
 use super::super::until_zero;
 use super::number::{self, Start};
-use super::{run_length, Settings, State};
+use super::{run_length, Settings, State, ARRAY_MARK};
 
 /// What `decode` needs while it runs.
 #[derive(Debug, Default)]
@@ -77,7 +77,11 @@ fn read_value(
                 }
             }
             Token::ArrayStart => {
-                open_table(stack, settings, reader, open, 2)?;
+                let is_marked = settings.decode_array_with_array_mt.get() != 0;
+                open_table(stack, settings, reader, open, if is_marked { 4 } else { 2 })?;
+                if is_marked {
+                    mark_array(stack);
+                }
                 token = reader.next(stack, settings);
                 if !matches!(token, Token::ArrayEnd) {
                     open.push(1);
@@ -132,6 +136,16 @@ fn open_table(
     }
     stack.push_table();
     Ok(())
+}
+
+/// Gives the table on top a metatable of its own, by which `encode` knows an array.
+fn mark_array(stack: &mut Stack<'_>) {
+    let array = stack.height();
+    stack.push_table();
+    stack.push_string(ARRAY_MARK.to_bytes());
+    stack.push_boolean(true);
+    stack.set_entry(array + 1);
+    stack.set_metatable(array);
 }
 
 /// Pushes the key of a member of an object, and reads the colon after it.

@@ -1,11 +1,12 @@
 //! cjson.encode: a JSON text of a value.
 //!
 //! Tables are followed without recursion, so that the nesting of a script's tables needs no native stack. A table with
-//! only positive integers as keys is an array, any other and the empty one is an object.
+//! only positive integers as keys is an array, any other and the empty one is an object. A table whose
+//! metatable has `__is_cjson_array` is always an array, of the length that `#` gives.
 
 use super::super::cast::to_i32;
 use super::super::stack::{Buffer, Failure, Outcome, Stack, Value};
-use super::{number, run_length, Settings, State};
+use super::{number, run_length, Settings, State, ARRAY_MARK};
 use crate::bounded::Bounded;
 
 /// No number takes more bytes.
@@ -102,8 +103,10 @@ fn open_table(
     if depth > settings.encode_max_depth.get() as usize || !stack.reserve(3) {
         return Err(stack.fail(format_args!("Cannot serialise, excessive nesting ({depth})")));
     }
-    let length = array_length(stack, settings)?;
-    if length > 0 {
+    let table = stack.height();
+    let is_marked = stack.has_metafield(table, ARRAY_MARK);
+    let length = if is_marked { stack.length(table) } else { array_length(stack, settings)? };
+    if is_marked || length > 0 {
         output.push(b'[');
         Ok(Open::Array { next: 1, length })
     } else {
