@@ -39,4 +39,6 @@ pub use limits::TypeLimits;
 pub use lookup::{Row, Table};
 pub use removal::Removal;
 pub use table::{Command, Run};
-pub use visit::{ClientRow, Clients, Gathered, NoClients, Onward, RankedKey, SlotFigures, Visit};
+pub use visit::{
+    ClientRow, ClientTraffic, Clients, Gathered, NoClients, Onward, RankedKey, SlotFigures, Visit,
+};

@@ -121,7 +121,17 @@ fn session(id: u64, last_command: u16) -> Session {
 
 fn row(session: Session, age_s: u64, flags: &'static str) -> ClientRow {
     let fd = session.id + 1;
-    ClientRow { session, fd, age_s, idle_s: 0, query_bytes: 0, output_bytes: 0, memory: 0, flags }
+    ClientRow {
+        session,
+        fd,
+        age_s,
+        idle_s: 0,
+        query_bytes: 0,
+        output_bytes: 0,
+        memory: 0,
+        traffic: None,
+        flags,
+    }
 }
 
 impl MiniNode {

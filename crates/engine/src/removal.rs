@@ -20,8 +20,14 @@ impl Engine {
             |slot| !is_locked(slot) && !is_imported(facts.routing.as_deref(), slot),
             |db, slot, gone| {
                 match gone {
-                    Gone::Key(_) => facts.totals.expired += 1,
-                    Gone::Fields { fields, .. } => facts.totals.expired_fields += fields.len() as u64,
+                    Gone::Key(_) => {
+                        facts.totals.expired += 1;
+                        facts.totals.expired_in_background += 1;
+                    }
+                    Gone::Fields { fields, .. } => {
+                        facts.totals.expired_fields += fields.len() as u64;
+                        facts.totals.fields_expired_in_background += fields.len() as u64;
+                    }
                 }
                 log.append_in(Changed::Slot(slot), db, |bytes| {
                     write_removal(bytes, removal, gone);

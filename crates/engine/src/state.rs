@@ -120,7 +120,7 @@ impl Engine {
     /// Sets whether commands that need memory are refused.
     #[inline]
     pub fn set_out_of_memory(&mut self, is_out: bool) {
-        self.gates.out_of_memory = is_out;
+        (self.gates.out_of_memory, self.facts.is_out_of_memory) = (is_out, is_out);
     }
 
     /// Sets how many bytes commands may reserve in this turn, if there is a `maxmemory`.

@@ -378,6 +378,11 @@ impl Keyspace {
         self.watch.tidy();
     }
 
+    /// Returns how many keys are watched. This looks at each watcher.
+    pub fn watched_keys(&self) -> usize {
+        self.watch.count_keys()
+    }
+
     /// Sets a client's mark once this key changes. Returns `false` if the client watches the key already.
     pub fn watch_key(&mut self, db: u16, key: &Key<'_>, now_ms: u64, mark: &Mark) -> bool {
         let entry = self.find(db, key.place, key.bytes);

@@ -326,6 +326,15 @@ impl Watch {
         }
     }
 
+    /// Returns how many keys have a watcher that is needed.
+    pub fn count_keys(&self) -> usize {
+        let databases = |watchers: &Vec<Watcher>| {
+            let needed = watchers.iter().filter(|watcher| watcher.is_needed());
+            needed.map(|watcher| watcher.db).collect::<std::collections::BTreeSet<_>>().len()
+        };
+        self.watchers.values().flat_map(|of_slot| of_slot.by_key.values()).map(databases).sum()
+    }
+
     /// Whether anybody watches a key.
     pub fn has_watchers(&self) -> bool {
         !self.watchers.is_empty()

@@ -10,6 +10,7 @@
 use crate::error::CommandError;
 use crate::framework::table::{Command, EveryCore, Flags, Run};
 use crate::framework::{ControlAction, ControlExec, Exec, Gathered, Visit};
+use crate::state::command_log::{LogKind, Sums};
 use crate::statistics::Latencies;
 use config::SetContext;
 use resp::{Args, Reply};
@@ -96,6 +97,8 @@ fn resetstat_visit(visit: &mut Visit<'_>, _: Args<'_>, _: &mut Gathered) {
     visit.keyspace.reset_stats();
     visit.facts.node.fullness.reset();
     visit.facts.node.hub_counters.reset();
+    visit.facts.node.scripts.reset_evicted();
+    visit.facts.node.command_logs.open(LogKind::Slow, visit.config).sums = Sums::default();
     visit.facts.node.acl_log.entries().counts.fill(0);
 }
 

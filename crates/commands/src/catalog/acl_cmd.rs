@@ -238,7 +238,7 @@ fn write_entry(cx: &Exec<'_>, entry: &Entry, reply: &mut Reply) {
     reply.bulk(b"age-seconds");
     let age_s = cx.now.unix_ms().saturating_sub(entry.updated_ms) as f64 / 1000.0;
     reply.double_text(age_s.to_string().as_bytes());
-    write_fields(&[("client-info", line_of_session(&entry.client, cx.config.users()))], reply);
+    write_fields(&[("client-info", line_of_session(&entry.client, cx.config))], reply);
     number(reply, "entry-id", entry.id);
     number(reply, "timestamp-created", entry.created_ms);
     number(reply, "timestamp-last-updated", entry.updated_ms);

@@ -4,7 +4,7 @@
 //! Visits lock nothing, so the numbers of two cores may be from slightly different moments.
 //!
 //! 1. Sections have Redis's order, whatever the order of the request. An unknown section is ignored.
-//! 2. Fields are those of Redis 7.2, in its order, as far as they have a meaning here. Some fields never
+//! 2. Fields are those of Redis 8.8 and Valkey 9.1, as far as they have a meaning here. Some fields never
 //!    change here, and are shown because tools are known to read them. Our own fields end their section.
 
 pub mod report;
@@ -266,13 +266,17 @@ fn clients(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.section("Clients");
     // A client that moves while the cores are counted is on none of them, or on two.
     report.field("connected_clients", totals.clients.saturating_add_signed(totals.moved_clients));
+    report.field("cluster_connections", cx.facts.node.fullness.links());
     report.field("maxclients", cx.config.maxclients());
     report.field("client_recent_max_input_buffer", totals.max_input);
     report.field("client_recent_max_output_buffer", totals.max_output);
     report.field("blocked_clients", totals.blocked_clients);
     report.field("tracking_clients", cx.facts.node.audience.caches.clients());
     report.field("pubsub_clients", cx.facts.node.audience.clients());
+    report.field("watching_clients", totals.watching_clients);
     report.field("clients_in_timeout_table", totals.timed_clients);
+    report.field("active_clients", totals.active_clients);
+    report.field("total_watched_keys", totals.watched_keys);
     report.field("total_blocking_keys", totals.blocking_keys);
     report.field("total_blocking_keys_on_nokey", totals.blocking_keys_on_deletion);
     let (reason, actions, left_ms) = totals.pause.fields();
@@ -290,6 +294,7 @@ fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.bytes("used_memory", figures.used);
     report.bytes("used_memory_rss", figures.rss);
     report.bytes("used_memory_peak", figures.peak);
+    report.field("used_memory_peak_time", cx.facts.node.fullness.date_peak(cx.now.unix_ms()) / 1000);
     report.field("used_memory_peak_perc", Value::Percent(figures.peak_percent()));
     report.field("used_memory_overhead", figures.overhead());
     report.field("used_memory_startup", figures.startup);
@@ -338,6 +343,7 @@ fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("active_defrag_running", totals.defragmenting);
     report.field("lazyfree_pending_objects", totals.to_be_freed);
     report.field("lazyfreed_objects", totals.lazily_freed);
+    report.field("out_of_memory", u8::from(cx.facts.is_out_of_memory));
     report.field("compressed_values", bytes(totals.compressed.values));
     report.field("compressed_plain_bytes", bytes(totals.compressed.plain));
     report.field("compressed_stored_bytes", bytes(totals.compressed.stored));
@@ -382,6 +388,7 @@ fn persistence(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("rdb_last_bgsave_time_sec", seconds(facts.last_save_s));
     report.field("rdb_current_bgsave_time_sec", running(&facts.save));
     report.field("rdb_saves", counters.saves.get());
+    report.field("rdb_saves_consecutive_failures", facts.save_failures);
     report.field("rdb_last_cow_size", 0);
     report.field("rdb_last_load_keys_expired", facts.expired_keys);
     report.field("rdb_last_load_keys_loaded", facts.loaded_keys);
@@ -454,6 +461,8 @@ fn stats(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("total_net_output_bytes", totals.net_output + sent);
     report.field("total_net_repl_input_bytes", received);
     report.field("total_net_repl_output_bytes", sent);
+    report.field("total_net_cluster_slot_import_bytes", counters.imported.get());
+    report.field("total_net_cluster_slot_export_bytes", counters.exported.get());
     let kilobytes = |bytes: u64| Value::two_digits(bytes as f64 / 1024.0);
     report.field("instantaneous_input_kbps", kilobytes(totals.input_per_second));
     report.field("instantaneous_output_kbps", kilobytes(totals.output_per_second));
@@ -464,13 +473,17 @@ fn stats(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("sync_partial_ok", counters.partial_syncs.get());
     report.field("sync_partial_err", counters.refused_partial_syncs.get());
     report.field("expired_keys", totals.expired);
+    report.field("expired_keys_active", totals.expired_in_background);
     report.field("expired_fields", totals.expired_fields);
+    report.field("expired_subkeys", totals.expired_fields);
+    report.field("expired_subkeys_active", totals.fields_expired_in_background);
     let (seen, stale) = totals.stale;
     report.field("expired_stale_perc", Value::two_digits(100.0 * ratio(stale, seen)));
     report.field("expired_time_cap_reached_count", totals.expire_limited);
     report.field("expire_cycle_cpu_milliseconds", totals.expire_ns / 1_000_000);
     report.field("evicted_keys", totals.evicted);
     report.field("evicted_clients", totals.evicted_clients);
+    report.field("evicted_scripts", cx.facts.node.scripts.evicted());
     let (above_ms, current_ms) = cx.facts.node.fullness.above_ms(now_ms);
     report.field("total_eviction_exceeded_time", above_ms);
     report.field("current_eviction_exceeded_time", current_ms);
@@ -501,6 +514,11 @@ fn stats(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("dump_payload_sanitizations", calls(totals, "restore") + calls(totals, "restore-asking"));
     report.field("total_reads_processed", totals.reads);
     report.field("total_writes_processed", totals.writes);
+    report.field("client_query_buffer_limit_disconnections", totals.closed_for_input);
+    report.field(
+        "client_output_buffer_limit_disconnections",
+        totals.closed_for_output + counters.closed_replicas.get(),
+    );
     // The cores read and write by themselves, and a reply has a buffer of its own size.
     for name in [
         "io_threaded_reads_processed",
@@ -519,6 +537,10 @@ fn stats(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
         "instantaneous_eventloop_duration_usec",
         totals.awake_us.checked_div(totals.turns).unwrap_or(0),
     );
+    let slow = cx.facts.node.command_logs.open(LogKind::Slow, cx.config).sums;
+    report.field("slowlog_commands_count", slow.count);
+    report.field("slowlog_commands_time_ms_max", Value::two_digits(slow.highest as f64 / 1000.0));
+    report.field("slowlog_commands_time_ms_sum", Value::two_digits(slow.total as f64 / 1000.0));
     let counts = cx.facts.node.acl_log.entries().counts;
     for (refused, name) in crate::state::acl_log::Refused::IN_INFO {
         report.field(format!("acl_access_denied_{name}"), counts[refused as usize]);
@@ -606,7 +628,14 @@ fn write_primary(
         report.field("master_sync_perc", Value::two_digits(percent));
         report.field("master_sync_last_io_seconds_ago", heard_s);
     }
-    if !is_up {
+    let counters = &cx.facts.node.hub_counters;
+    report.field("master_current_sync_attempts", primary.attempts);
+    report.field("master_total_sync_attempts", counters.sync_attempts.get());
+    let down_ms = primary.down_since_ms.map_or(0, |since_ms| cx.now.unix_ms().saturating_sub(since_ms));
+    report.field("total_disconnect_time_sec", (counters.link_down_ms.get() + down_ms) / 1000);
+    if is_up {
+        report.field("master_link_up_since_seconds", seconds_since(primary.up_since_ms));
+    } else {
         let since = primary.down_since_ms.map_or(-1, |ms| seconds_since(ms) as i64);
         report.field("master_link_down_since_seconds", since);
     }
@@ -627,6 +656,7 @@ fn cpu(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     // The thread that runs commands in Redis. Here there is one for each core.
     report.field("used_cpu_sys_main_thread", Value::Micros(totals.system_us));
     report.field("used_cpu_user_main_thread", Value::Micros(totals.user_us));
+    report.field("used_active_time_main_thread", Value::Micros(totals.awake_us));
 }
 
 /// Writes one line for each core, so that an uneven load can be seen.

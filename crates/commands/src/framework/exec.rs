@@ -31,7 +31,9 @@ use resp::{write_command, Args};
 use std::sync::Arc;
 
 // These types are also in the root of the crate. Other crates still import them from here.
-pub use crate::framework::{ClientRow, Clients, ControlAction, ExportOrder, ImportOrder, ToCount};
+pub use crate::framework::{
+    ClientRow, ClientTraffic, Clients, ControlAction, ExportOrder, ImportOrder, ToCount,
+};
 
 /// The time of the turn, which is the same for all its commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

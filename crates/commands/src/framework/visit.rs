@@ -26,8 +26,21 @@ pub struct ClientRow {
     pub output_bytes: usize,
     /// Bytes that the client takes altogether.
     pub memory: usize,
+    /// What has crossed the connection. Links to other nodes do not count that.
+    pub traffic: Option<ClientTraffic>,
     /// Redis's one-letter flags: `N`, or a combination of others.
     pub flags: &'static str,
+}
+
+/// What has crossed a client's connection since it was made.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ClientTraffic {
+    /// Bytes received.
+    pub input: u64,
+    /// Bytes sent.
+    pub output: u64,
+    /// Commands received.
+    pub commands: u64,
 }
 
 /// The clients of one core. `node` implements this trait.

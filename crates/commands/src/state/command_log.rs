@@ -41,6 +41,15 @@ pub(crate) struct Log {
     next_id: i64,
     /// The newest entry is the first.
     pub entries: VecDeque<Entry>,
+    pub sums: Sums,
+}
+
+/// The values of all entries that a log has got since CONFIG RESETSTAT, also of those that it has dropped.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Sums {
+    pub count: u64,
+    pub total: u64,
+    pub highest: u64,
 }
 
 #[derive(Debug)]
@@ -108,6 +117,8 @@ impl CommandLogs {
         let mut log = self.open(kind, config);
         let id = log.next_id;
         log.next_id += 1;
+        let Sums { count, total, highest } = log.sums;
+        log.sums = Sums { count: count + 1, total: total.saturating_add(value), highest: highest.max(value) };
         log.entries.push_front(Entry {
             id,
             ended_s,

@@ -183,6 +183,8 @@ pub struct CoreFacts {
     pub indexes: crate::state::search::Indexes,
     /// Up to where commands may make this core's keys grow in this turn, if there is a `maxmemory`: by what is free, or can be evicted.
     pub most_for_keys: Option<i64>,
+    /// Whether the core refuses all commands that need memory.
+    pub is_out_of_memory: bool,
     /// The script that takes long on this core, if one does.
     pub slow_script: Option<SlowScript>,
     /// Whether that script shall be killed (SCRIPT KILL, FUNCTION KILL).

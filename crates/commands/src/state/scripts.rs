@@ -20,6 +20,7 @@ const OVERHEAD: usize = 512;
 pub struct Scripts {
     kept: Mutex<Kept>,
     flushes: AtomicU64,
+    evicted: AtomicU64,
     /// The cores whose script, and those whose function, has run for longer than `busy-reply-threshold`. Each has a bit.
     stuck: [AtomicU64; 2],
 }
@@ -55,7 +56,9 @@ impl Scripts {
             }
         }
         if *evaluated_bytes > MOST_EVALUATED {
+            let before = by_name.len();
             by_name.retain(|_, (_, loaded)| *loaded);
+            self.evicted.fetch_add((before - by_name.len()) as u64, Ordering::Relaxed);
             *evaluated_bytes = 0;
             self.flushes.fetch_add(1, Ordering::Release);
         }
@@ -85,6 +88,16 @@ impl Scripts {
     pub fn size(&self) -> (usize, usize) {
         let kept = self.kept();
         (kept.by_name.len(), kept.by_name.values().map(|(body, _)| body.len()).sum())
+    }
+
+    /// Returns how many scripts of EVAL were forgotten because they were too many.
+    pub fn evicted(&self) -> u64 {
+        self.evicted.load(Ordering::Relaxed)
+    }
+
+    /// Sets that number to zero (CONFIG RESETSTAT).
+    pub fn reset_evicted(&self) {
+        self.evicted.store(0, Ordering::Relaxed);
     }
 
     /// Forgets all scripts.
@@ -137,6 +150,7 @@ mod tests {
         scripts.add(name(3), &vec![b' '; MOST_EVALUATED], false);
         assert!(scripts.flushes() > flushes && scripts.get(&name(2)).is_none());
         assert_eq!(scripts.get(&name(1)).as_deref(), Some(&b"return 1"[..]));
+        assert_eq!(scripts.evicted(), 2);
         scripts.flush();
         assert_eq!(scripts.size(), (0, 0));
     }

@@ -185,6 +185,11 @@ impl Session {
         self.watched.as_ref().map_or(0, |watched| watched.memory())
     }
 
+    /// Returns how many keys the client watches. As in Redis, that is none once one of them has changed.
+    pub fn watched_keys(&self) -> usize {
+        self.watched.as_ref().filter(|watched| !watched.is_marked()).map_or(0, |watched| watched.keys.len())
+    }
+
     /// Returns how many bytes the commands since MULTI take.
     #[inline]
     pub fn queued_memory(&self) -> usize {

@@ -113,6 +113,10 @@ pub struct Totals {
     pub expired: u64,
     /// Fields of hashes that expired.
     pub expired_fields: u64,
+    /// How many of the expired keys were found in the background, and not by a command.
+    pub expired_in_background: u64,
+    /// The same for fields.
+    pub fields_expired_in_background: u64,
     /// Keys with an expiry that INFO has looked at, and how many of them had expired and were still there.
     pub stale: (u64, u64),
     /// The estimate of misses with other amounts of memory.
@@ -121,6 +125,10 @@ pub struct Totals {
     pub evicted: u64,
     /// Clients that `maxmemory-clients` has closed.
     pub evicted_clients: u64,
+    /// Clients that `client-query-buffer-limit` has closed.
+    pub closed_for_input: u64,
+    /// Clients that `client-output-buffer-limit` has closed.
+    pub closed_for_output: u64,
     /// Values that were freed step by step.
     pub lazily_freed: u64,
     /// Values that wait to be freed step by step.
@@ -151,6 +159,12 @@ pub struct Totals {
     pub blocked_clients: u64,
     /// How many of the blocked clients have a timeout.
     pub timed_clients: u64,
+    /// Clients that have sent or received something just now.
+    pub active_clients: u64,
+    /// Clients that watch keys of which none has changed.
+    pub watching_clients: u64,
+    /// The keys that they watch, each once.
+    pub watched_keys: u64,
     /// Connections that have left for other cores, less those that have come from there.
     pub moved_clients: i64,
     /// Keys for which clients wait.
@@ -249,6 +263,13 @@ impl Totals {
         self.expected_misses.add(&other.expected_misses);
         self.evicted += other.evicted;
         self.evicted_clients += other.evicted_clients;
+        self.expired_in_background += other.expired_in_background;
+        self.fields_expired_in_background += other.fields_expired_in_background;
+        self.closed_for_input += other.closed_for_input;
+        self.closed_for_output += other.closed_for_output;
+        self.active_clients += other.active_clients;
+        self.watching_clients += other.watching_clients;
+        self.watched_keys += other.watched_keys;
         self.lazily_freed += other.lazily_freed;
         self.to_be_freed += other.to_be_freed;
         self.compressed += other.compressed;

@@ -13,18 +13,32 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 #[derive(Debug, Default)]
 pub struct Fullness {
     peak: AtomicU64,
+    /// The highest peak that has got a time, and that time in unix milliseconds.
+    dated_peak: (AtomicU64, AtomicU64),
     /// Since when the node has been above `maxmemory`, in unix milliseconds; 0 if it is not.
     above_since_ms: AtomicU64,
     /// For how long it was above `maxmemory` before that.
     above_ms: AtomicU64,
     /// Bytes that wait to be sent to other nodes of the cluster.
     link_buffers: AtomicU64,
+    /// How many links the cluster bus has.
+    links: AtomicU64,
 }
 
 impl Fullness {
     /// Notes how many bytes the node uses, and returns the most that it has ever used.
     pub fn note_used(&self, used: u64) -> u64 {
         self.peak.fetch_max(used, Relaxed).max(used)
+    }
+
+    /// Returns when the peak was reached. One that is new since the last call gets the time `now_ms`.
+    pub fn date_peak(&self, now_ms: u64) -> u64 {
+        let (peak, (dated, date_ms)) = (self.peak.load(Relaxed), &self.dated_peak);
+        if peak > dated.load(Relaxed) {
+            date_ms.store(now_ms, Relaxed);
+            dated.store(peak, Relaxed);
+        }
+        date_ms.load(Relaxed)
     }
 
     /// Notes whether the node is above `maxmemory` although keys were evicted. Memory is written only when that has
@@ -50,14 +64,20 @@ impl Fullness {
         (self.above_ms.load(Relaxed) + current, current)
     }
 
-    /// Sets how many bytes wait to be sent to other nodes of the cluster.
-    pub fn set_link_buffers(&self, bytes: u64) {
+    /// Sets how many links the cluster bus has, and how many bytes wait to be sent to other nodes.
+    pub fn set_links(&self, links: u64, bytes: u64) {
+        self.links.store(links, Relaxed);
         self.link_buffers.store(bytes, Relaxed);
     }
 
     /// Returns how many bytes wait to be sent to other nodes of the cluster.
     pub fn link_buffers(&self) -> u64 {
         self.link_buffers.load(Relaxed)
+    }
+
+    /// Returns how many links the cluster bus has.
+    pub fn links(&self) -> u64 {
+        self.links.load(Relaxed)
     }
 
     /// Forgets for how long the node was above `maxmemory` (CONFIG RESETSTAT).
@@ -89,5 +109,8 @@ mod tests {
     fn the_peak_never_shrinks() {
         let fullness = Fullness::default();
         assert_eq!([5, 9, 3].map(|used| fullness.note_used(used)), [5, 9, 9]);
+        assert_eq!([100, 200].map(|now_ms| fullness.date_peak(now_ms)), [100, 100]);
+        fullness.note_used(10);
+        assert_eq!(fullness.date_peak(300), 300);
     }
 }

@@ -25,6 +25,16 @@ pub struct HubCounters {
     pub promotions: Counter,
     /// Connections that were closed because sync commit could not confirm their replies.
     pub unknown_outcomes: Counter,
+    /// Replicas that `client-output-buffer-limit` has closed.
+    pub closed_replicas: Counter,
+    /// How many times the node has begun to connect to a primary.
+    pub sync_attempts: Counter,
+    /// For how long links to a primary were down before they came back, in milliseconds.
+    pub link_down_ms: Counter,
+    /// Bytes that came with slots from other nodes.
+    pub imported: Counter,
+    /// Bytes that were sent with slots to other nodes.
+    pub exported: Counter,
 }
 
 impl HubCounters {
@@ -41,6 +51,11 @@ impl HubCounters {
             &self.delayed_fsyncs,
             &self.promotions,
             &self.unknown_outcomes,
+            &self.closed_replicas,
+            &self.sync_attempts,
+            &self.link_down_ms,
+            &self.imported,
+            &self.exported,
         ] {
             number.store(0, Relaxed);
         }

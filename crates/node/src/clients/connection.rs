@@ -22,6 +22,7 @@ use crate::message::Batch;
 use crate::pushes::Unsent;
 use crate::relocation::Placement;
 use commands::budget::Buffers;
+use commands::exec::ClientTraffic;
 use commands::{Now, Session};
 use replication::sync::Shown;
 use resp::{OwnedBatch, Partial, Reply};
@@ -71,6 +72,8 @@ pub struct BigValue {
     pub whole: usize,
     /// Up to how many bytes the shell fills the buffer, while it has that.
     pub asked: Option<usize>,
+    /// How many bytes the buffer had when the shell last got it.
+    pub filled: usize,
 }
 
 /// The part of a turn that a connection has left.
@@ -187,6 +190,8 @@ pub struct Connection {
     pub in_flight_memory: ReplyMemory,
     /// How long the replies were that were sent last.
     pub last_sent: usize,
+    /// What CLIENT LIST shows of its use.
+    pub traffic: ClientTraffic,
     /// Where its commands run.
     pub whereabouts: Whereabouts,
     /// Claims that came while the batch was away.
@@ -241,6 +246,7 @@ impl Connection {
             in_flight: 0,
             in_flight_memory: ReplyMemory::default(),
             last_sent: 0,
+            traffic: ClientTraffic::default(),
             whereabouts: Whereabouts::Ready,
             missed: Vec::new(),
             flow: Flow::default(),

@@ -2,7 +2,7 @@
 
 use crate::clients::connection::{Connection, Connections, Whereabouts};
 use crate::ids::ConnId;
-use commands::exec::{ClientRow, Clients};
+use commands::exec::{ClientRow, ClientTraffic, Clients};
 use commands::subscribers::Seat;
 use commands::Now;
 use engine::Pause;
@@ -59,18 +59,18 @@ impl ClientsHere<'_> {
         let is_away = matches!(connection.whereabouts, Whereabouts::Away);
         let is_paused = self.pause.until_ms != 0 && is_away && connection.session.id != self.caller;
         let seconds_since = |us: u64| self.now.unix_us.saturating_sub(us) / 1_000_000;
+        // What is being sent is in the socket already, if it is short.
+        let in_socket = if connection.in_flight <= IN_SOCKET { connection.in_flight } else { 0 };
+        let output = connection.traffic.output + in_socket as u64;
         ClientRow {
             session: connection.session.clone(),
             fd: connection.id.0 & 0xffff_ffff,
             age_s: seconds_since(connection.since_us),
             idle_s: seconds_since(connection.last_us),
             query_bytes: connection.query_bytes(),
-            // What is being sent is in the socket already, if it is short.
-            output_bytes: match connection.in_flight {
-                0..=IN_SOCKET => connection.output_bytes() - connection.in_flight,
-                _ => connection.output_bytes(),
-            },
+            output_bytes: connection.output_bytes() - in_socket,
             memory: connection.memory(),
+            traffic: Some(ClientTraffic { output, ..connection.traffic }),
             flags: match () {
                 () if connection.stage.is_closing() => "c",
                 () if crate::replication::hand_over::is_shown_blocked(connection) || is_paused => "b",

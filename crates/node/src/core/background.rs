@@ -21,6 +21,8 @@ use keyspace::ExpiryPlace;
 const EXPIRE_STEPS: usize = 50_000;
 /// Entries looked at between two looks at how many of them had expired.
 const EXPIRE_BATCH: usize = 2_000;
+/// For so many microseconds after its last traffic, INFO counts a client as active.
+const ACTIVE_US: u64 = 512_000;
 /// Entries that defragmentation looks at in a tick: about a millisecond, and some seconds for a million keys.
 const DEFRAGMENT_STEPS: usize = 40_000;
 /// Steps of freeing a turn: some thirty microseconds.
@@ -288,11 +290,16 @@ impl Core {
         if shows_clients {
             self.memory.of_connections = self.client_limit.measure(&mut self.connections);
             self.engine.measure_scripts();
+            let (watched_keys, now_us) =
+                (self.engine.keyspace.watched_keys() as u64, self.engine.now().unix_us);
             let totals = self.engine.totals_mut();
+            (totals.watched_keys, totals.watching_clients, totals.active_clients) = (watched_keys, 0, 0);
             totals.paused_clients = self.parked.count(Queue::Gate) as u64;
             (totals.blocked_clients, totals.max_input, totals.max_output) = (totals.paused_clients, 0, 0);
             for connection in self.connections.values() {
                 totals.blocked_clients += u64::from(is_shown_blocked(connection));
+                totals.watching_clients += u64::from(connection.session.watched_keys() > 0);
+                totals.active_clients += u64::from(now_us.saturating_sub(connection.last_us) < ACTIVE_US);
                 totals.max_input = totals.max_input.max(connection.query_bytes() as u64);
                 totals.max_output = totals.max_output.max(connection.output_bytes() as u64);
             }

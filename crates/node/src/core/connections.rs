@@ -108,6 +108,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         self.engine.totals_mut().net_output += connection.in_flight as u64;
         self.engine.totals_mut().writes += 1;
+        connection.traffic.output += connection.in_flight as u64;
         connection.last_sent = std::mem::take(&mut connection.in_flight);
         connection.last_us = self.engine.now().unix_us;
         if !connection.input.is_empty() {

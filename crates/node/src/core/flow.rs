@@ -96,7 +96,10 @@ impl Core {
             Verdict::Run => self.agenda.make_runnable(connection),
             Verdict::Close(cause) => {
                 let (level, what) = cause.line();
-                self.engine.totals_mut().evicted_clients += u64::from(cause == Cause::Budget);
+                let totals = self.engine.totals_mut();
+                totals.evicted_clients += u64::from(cause == Cause::Budget);
+                totals.closed_for_input += u64::from(cause == Cause::QueryLimit);
+                totals.closed_for_output += u64::from(cause == Cause::OutputLimit);
                 connection.log(level, what, &mut self.outbox);
                 self.end_connection(connection);
             }

@@ -52,6 +52,7 @@ impl Core {
             return self.relocation.handle_received(conn, bytes);
         };
         connection.last_us = self.engine.now().unix_us;
+        connection.traffic.input += bytes.len() as u64;
         if !connection.stage.is_served() {
             self.put_back(connection);
             return;
@@ -72,8 +73,10 @@ impl Core {
     pub fn handle_big_received(&mut self, conn: ConnId, buffer: Vec<u8>) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         connection.last_us = self.engine.now().unix_us;
-        if let Some(big) = connection.big.take_if(|big| big.whole == buffer.len()) {
-            self.engine.totals_mut().net_input += big.whole as u64;
+        let had = connection.big.as_ref().map_or(0, |big| big.filled);
+        connection.traffic.input += buffer.len().saturating_sub(had) as u64;
+        self.engine.totals_mut().net_input += buffer.len().saturating_sub(had) as u64;
+        if connection.big.take_if(|big| big.whole == buffer.len()).is_some() {
             connection.partial.big_received(buffer);
             self.advance(&mut connection);
         } else if let Some(big) = &mut connection.big {
@@ -134,6 +137,7 @@ impl Core {
             let last = scratch.batch.commands().last().map_or(0, |frame| frame.end as usize);
             connection.share.commands -= scratch.batch.len();
             connection.flow.short_run += scratch.batch.len();
+            connection.traffic.commands += scratch.batch.len() as u64;
             self.parsed += scratch.batch.len() as u64;
             connection.share.args = share.args.saturating_sub(scratch.batch.argument_count());
             match self.engine.translate((0..scratch.batch.len()).map(|i| scratch.batch.args(rest, i))) {
@@ -162,6 +166,7 @@ impl Core {
                 Err(_) if !connection.is_ready() => break,
                 Err(error) => {
                     if error == ProtocolError::QueryTooBig {
+                        self.engine.totals_mut().closed_for_input += 1;
                         connection.log(LogLevel::Warning, Cause::QueryLimit.line().1, &mut self.outbox);
                     }
                     error.write(&mut connection.out);
@@ -189,7 +194,7 @@ impl Core {
         // A new buffer takes memory only as far as it is filled. If the system refuses it, the turn's end refuses the value.
         let _ = buffer.try_reserve_exact(whole);
         buffer.extend_from_slice(already);
-        connection.big = Some(BigValue { buffer, whole, asked: None });
+        connection.big = Some(BigValue { buffer, whole, asked: None, filled: 0 });
         self.receiving_big.push(connection.id);
     }
 
@@ -219,7 +224,7 @@ impl Core {
             } else {
                 whole.min(2 * received.len() + BIG_STEP)
             };
-            big.asked = Some(until);
+            (big.asked, big.filled) = (Some(until), received.len());
             if self.engine.reply_room().is_bounded() {
                 self.flow.count(connection, &mut self.engine);
             }

@@ -127,6 +127,7 @@ impl Core {
             if connection.stage.is_gone() {
                 self.missed_pushes.discard(conn);
             } else if (1..=bytes as u64).contains(&limit) {
+                self.engine.totals_mut().closed_for_output += 1;
                 self.end_clients(vec![conn]);
             }
         }

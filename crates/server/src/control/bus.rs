@@ -400,7 +400,7 @@ impl Driver {
                 self.links.values_mut().for_each(|link| link.outflow.handle_tick());
                 self.unsent.handle_tick();
                 let on_links: u64 = self.links.values().map(|link| link.outflow.bytes()).sum();
-                self.facts.fullness.set_link_buffers(on_links + self.unsent.bytes());
+                self.facts.fullness.set_links(self.links.len() as u64, on_links + self.unsent.bytes());
                 self.cluster.handle_cores(now_ms, self.watch.tick(TICK.as_millis() as u64));
                 self.cluster
                     .set_memory(Memory { used: self.watch.used_memory(), limit: self.config.maxmemory() });

@@ -61,6 +61,7 @@ impl MemoryWatch {
     /// Notes in a tick how many bytes the node uses.
     pub fn note_tick(&self, used: i64) {
         self.fullness.note_used(u64::try_from(used).unwrap_or(0));
+        self.fullness.date_peak(runtime::clock::unix_ms());
     }
 }
 

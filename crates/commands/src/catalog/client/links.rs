@@ -24,6 +24,7 @@ pub(super) fn rows(visit: &Visit<'_>) -> Vec<ClientRow> {
             query_bytes: 0,
             output_bytes: client.unsent as usize,
             memory: client.unsent as usize,
+            traffic: None,
             flags,
         }
     };

@@ -1,15 +1,14 @@
 //! CLIENT LIST and CLIENT INFO: a line for each client.
 //!
-//! A line has the fields of Redis 7.2 in its order. Fields that count something that does not exist here
+//! A line has the fields that Redis 8.8 and Valkey 9.1 share, in their order. Fields that count something that does not exist here
 //! (the memory of MULTI, separate reply buffers) are always zero.
 
 use super::filter::{is_filter, Filter, Purpose};
 use super::tracking::redirection;
 use super::Result;
 use crate::error::CommandError;
-use crate::framework::{ClientRow, Exec, Gathered, Table, Visit};
+use crate::framework::{ClientRow, ClientTraffic, Exec, Gathered, Table, Visit};
 use crate::state::Session;
-use acl::Users;
 use config::Config;
 use resp::{parse_integer, Args, Protocol, Reply};
 use std::io::Write;
@@ -53,7 +52,7 @@ impl ClientType {
 
 /// Returns the line of a client. `session` is its newest state, and `running` the length of the command that shows the line,
 /// if the client itself has sent it.
-fn line(row: &ClientRow, session: &Session, users: &Users, running: usize) -> Vec<u8> {
+fn line(row: &ClientRow, session: &Session, config: &Config, running: usize) -> Vec<u8> {
     let text = |field: &Option<Arc<[u8]>>| -> Vec<u8> { field.as_deref().unwrap_or_default().to_vec() };
     let (name, lib_name, lib_ver) = (text(&session.name), text(&session.lib_name), text(&session.lib_ver));
     let subscriptions = session.subscriptions.as_ref();
@@ -72,16 +71,19 @@ fn line(row: &ClientRow, session: &Session, users: &Users, running: usize) -> Ve
     let mut write = |part: std::fmt::Arguments<'_>| {
         line.write_fmt(part).expect("a vector takes all that is written");
     };
+    write(format_args!(" age={} idle={} flags={}", row.age_s, row.idle_s, flags(row, session)));
+    // Some clients of Redis fail at a field that Redis lacks.
+    if config.announce_server().valkey_version().is_some() {
+        write(format_args!(" capa={}", if session.follows_redirects { "r" } else { "" }));
+    }
     write(format_args!(
-        " age={} idle={} flags={} db={} sub={} psub={} ssub={} multi={}",
-        row.age_s,
-        row.idle_s,
-        flags(row, session),
+        " db={} sub={} psub={} ssub={} multi={} watch={}",
         session.db,
         channels,
         patterns,
         shard_channels,
         session.transaction.as_ref().map_or(-1, |transaction| transaction.len() as i64),
+        session.watched_keys(),
     ));
     write(format_args!(
         " qbuf={} qbuf-free=0 argv-mem=0 multi-mem={} rbs=0 rbp=0 obl=0 oll={} omem={} tot-mem={}",
@@ -95,7 +97,7 @@ fn line(row: &ClientRow, session: &Session, users: &Users, running: usize) -> Ve
         " events=r cmd={} user=",
         Table::standard().name_at(session.last_command).unwrap_or("NULL")
     ));
-    line.extend_from_slice(match users.get(session.user) {
+    line.extend_from_slice(match config.users().get(session.user) {
         _ if ClientType::of(row, session) == ClientType::Primary => b"(superuser)",
         Some(user) => user.name(),
         None => b"(deleted)",
@@ -105,12 +107,16 @@ fn line(row: &ClientRow, session: &Session, users: &Users, running: usize) -> Ve
     line.extend_from_slice(&lib_name);
     line.extend_from_slice(b" lib-ver=");
     line.extend_from_slice(&lib_ver);
+    if let Some(ClientTraffic { input, output, commands }) = row.traffic {
+        let ended = commands.saturating_sub(u64::from(running > 0));
+        line.extend(format!(" tot-net-in={input} tot-net-out={output} tot-cmds={ended}").bytes());
+    }
     line.push(b'\n');
     line
 }
 
 /// Returns the line of a client of which only the session is known, without its line feed.
-pub(in crate::catalog) fn line_of_session(session: &Session, users: &Users) -> Vec<u8> {
+pub(in crate::catalog) fn line_of_session(session: &Session, config: &Config) -> Vec<u8> {
     let (fd, age_s, idle_s, query_bytes, output_bytes, memory) = Default::default();
     let row = ClientRow {
         session: session.clone(),
@@ -120,9 +126,10 @@ pub(in crate::catalog) fn line_of_session(session: &Session, users: &Users) -> V
         query_bytes,
         output_bytes,
         memory,
+        traffic: None,
         flags: "N",
     };
-    let mut line = line(&row, session, users, 0);
+    let mut line = line(&row, session, config, 0);
     line.pop();
     line
 }
@@ -169,7 +176,7 @@ pub(super) fn session_of<'a>(visit: &'a Visit<'_>, row: &'a ClientRow) -> &'a Se
 /// CLIENT INFO
 pub(super) fn info_visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     if let Some(row) = visit.clients.one(visit.session.id) {
-        gathered.rows.push(line(&row, visit.session, visit.config.users(), args.sent_len()));
+        gathered.rows.push(line(&row, visit.session, visit.config, args.sent_len()));
     }
 }
 
@@ -220,7 +227,7 @@ pub(super) fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gather
         };
         if wanted {
             let running = if session.id == visit.session.id { args.sent_len() } else { 0 };
-            gathered.numbered.push((session.id, line(row, session, visit.config.users(), running)));
+            gathered.numbered.push((session.id, line(row, session, visit.config, running)));
         }
     };
     match &selection {

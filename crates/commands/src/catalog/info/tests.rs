@@ -221,6 +221,8 @@ fn a_replica_shows_its_primary() {
         let text = replication_of(facts);
         text.split_once("connected_slaves").expect("it follows").0.to_string()
     };
+    let attempts =
+        "master_current_sync_attempts:0\nmaster_total_sync_attempts:0\ntotal_disconnect_time_sec:0\n";
     let (begin, end) = (
         "role:slave\nmaster_host:db\nmaster_port:6379\n",
         "slave_priority:100\nslave_read_only:1\nreplica_announced:1\n",
@@ -231,15 +233,15 @@ fn a_replica_shows_its_primary() {
             "{begin}master_link_status:down\nmaster_last_io_seconds_ago:-1\nmaster_sync_in_progress:1\n\
              slave_read_repl_offset:7\nslave_repl_offset:5\nmaster_sync_total_bytes:400\n\
              master_sync_read_bytes:100\nmaster_sync_left_bytes:300\nmaster_sync_perc:25.00\n\
-             master_sync_last_io_seconds_ago:1\nmaster_link_down_since_seconds:-1\n{end}"
+             master_sync_last_io_seconds_ago:1\n{attempts}master_link_down_since_seconds:-1\n{end}"
         )
     );
-    primary.link = LinkState::Connected;
+    (primary.link, primary.up_since_ms) = (LinkState::Connected, primary.heard_ms);
     assert_eq!(
         of(&primary),
         format!(
             "{begin}master_link_status:up\nmaster_last_io_seconds_ago:1\nmaster_sync_in_progress:0\n\
-             slave_read_repl_offset:7\nslave_repl_offset:5\n{end}"
+             slave_read_repl_offset:7\nslave_repl_offset:5\n{attempts}master_link_up_since_seconds:1\n{end}"
         )
     );
 }

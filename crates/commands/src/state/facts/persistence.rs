@@ -17,6 +17,8 @@ pub struct PersistenceFacts {
     pub last_save_s: Option<u64>,
     /// Whether a background snapshot has failed since the last one that was written.
     pub save_failed: bool,
+    /// How many snapshots have failed since the last one that was written.
+    pub save_failures: u64,
     /// How many of all changes since the start of the process the last snapshot has.
     pub changes_saved: u64,
     /// How many keys the node loaded from a file.

@@ -123,6 +123,10 @@ pub struct PrimaryFacts {
     pub snapshot: (Option<u64>, u64),
     /// When the link went down, in unix milliseconds; `None` if it never was up.
     pub down_since_ms: Option<u64>,
+    /// When the link last came up, in unix milliseconds.
+    pub up_since_ms: u64,
+    /// How many times the node has begun to connect since the link was last lost.
+    pub attempts: u64,
     /// The connection to the primary, as a client.
     pub client: LinkClient,
 }

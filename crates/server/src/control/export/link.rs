@@ -68,7 +68,9 @@ impl Exports {
         while let Some(item) = items.recv().await.filter(|_| last_words.get().is_none()) {
             // A part of the snapshot tells its core by itself that it is written.
             let own = if let Item::Bytes(bytes) = &item { Some(bytes.len()) } else { None };
+            let length = item.len();
             item.write(&self.env.cx, &mut writer).await?;
+            self.env.node.hub_counters.exported.add(length);
             own.into_iter()
                 .for_each(|bytes| self.with_job(id, |export, now_ms| export.handle_written(now_ms, bytes)));
         }

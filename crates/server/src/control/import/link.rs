@@ -221,6 +221,7 @@ impl Imports {
         while let Ok(length @ 1..) = reader.read(&mut buffer).await {
             progress.received.update(|received| received + length as u64);
             self.env.node.hub_counters.received.add(length as u64);
+            self.env.node.hub_counters.imported.add(length as u64);
             if !has_failed() {
                 open.handle_bytes(&buffer[..length]);
             }

@@ -497,6 +497,7 @@ impl Replication {
             {
                 ended.push((id, "the in-sync set has not confirmed that this node still leads"));
             } else if feeder.is_too_slow(history, queued, limit, now_ms) {
+                self.env.node.hub_counters.closed_replicas.add(1);
                 ended.push((id, "it is too slow: its output reached client-output-buffer-limit"));
             } else if second
                 && (feeder.stage() == ReplicaStage::Waiting || replica.awaits_file)

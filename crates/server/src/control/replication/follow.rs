@@ -111,7 +111,9 @@ impl Replication {
     /// Connects to the primary and handles what comes, until the link ends. Returns why it ended.
     async fn link(self: &Rc<Self>) -> Result<std::convert::Infallible, End> {
         let config = self.env.config();
+        self.env.node.hub_counters.sync_attempts.add(1);
         let (host, port) = self.with_primary(|primary| {
+            primary.attempts += 1;
             primary.link = LinkState::Connecting;
             primary.heard_ms = runtime::clock::unix_ms();
             (primary.host.clone(), primary.port)
@@ -246,7 +248,10 @@ impl Replication {
             applier.with_renames(self.env.config().renames()).with_active_cores(&self.env.node.active_cores);
         self.with_primary(|primary| {
             (primary.applier, primary.counted) = (Some(applier.with_product(primary.product)), (0, 0));
-            primary.link = LinkState::Connected;
+            (primary.link, primary.up_since_ms) = (LinkState::Connected, runtime::clock::unix_ms());
+            let down_ms =
+                primary.down_since_ms.map_or(0, |since_ms| primary.up_since_ms.saturating_sub(since_ms));
+            self.env.node.hub_counters.link_down_ms.add(down_ms);
             (primary.down_since_ms, primary.takes_over, primary.useless) = (None, false, 0);
         });
         self.acknowledge();

@@ -28,6 +28,10 @@ pub struct Primary {
     pub id: Option<String>,
     /// When the link was lost, unix milliseconds.
     pub down_since_ms: Option<u64>,
+    /// When the link last came up, in unix milliseconds.
+    pub up_since_ms: u64,
+    /// How many times the node has begun to connect since the link was last lost.
+    pub attempts: u64,
     /// The length of the snapshot that is being received, if the primary has told it, and how much of it is here.
     pub snapshot: (Option<u64>, u64),
     /// Whether PSYNC has to tell the other node to become a primary (FAILOVER). Until then it is this node's replica.
@@ -78,6 +82,8 @@ impl Primary {
             processed,
             snapshot: self.snapshot,
             down_since_ms: self.down_since_ms,
+            up_since_ms: self.up_since_ms,
+            attempts: self.attempts,
             client: self.client.clone(),
         }
     }
@@ -86,7 +92,7 @@ impl Primary {
     pub fn note_link_lost(&mut self) -> bool {
         let was_up = std::mem::take(&mut self.link) == LinkState::Connected;
         if was_up {
-            self.down_since_ms = Some(runtime::clock::unix_ms());
+            (self.down_since_ms, self.attempts) = (Some(runtime::clock::unix_ms()), 0);
         }
         was_up
     }

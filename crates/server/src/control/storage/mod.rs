@@ -127,6 +127,7 @@ impl Storage {
             saved_ms: saves.saved_ms,
             last_save_s: saves.last_save_s,
             save_failed: saves.refuses_writes,
+            save_failures: saves.failures,
             changes_saved: saves.changes_saved,
             loaded_keys: loaded_keys.saturating_sub(expired_keys),
             expired_keys,

@@ -24,6 +24,8 @@ pub struct Saves<C> {
     /// When the last snapshot began, and whether it failed.
     tried_ms: u64,
     pub has_failed: bool,
+    /// How many snapshots have failed since the last one that was written.
+    pub failures: u64,
     /// Whether a snapshot was cancelled since the last one that was written.
     pub is_cancelled: bool,
     /// Whether the snapshot that is wanted, and the one that is being written, has no caller who would learn of its failure.
@@ -45,6 +47,7 @@ impl<C> Saves<C> {
             changes_saved: 0,
             tried_ms: 0,
             has_failed: false,
+            failures: 0,
             is_cancelled: false,
             is_unwatched: (false, false),
             refuses_writes: false,
@@ -93,12 +96,13 @@ impl<C> Saves<C> {
         (self.last, self.saved_ms, self.changes_saved) = (path, now_ms, changes);
         self.last_save_s = self.started_ms.map(|started_ms| now_ms.saturating_sub(started_ms) / 1000);
         (self.has_failed, self.refuses_writes, self.is_cancelled) = (false, false, false);
+        self.failures = 0;
         self.end()
     }
 
     /// Notes that the file could not be written. Returns the clients that waited for it.
     pub fn handle_failure(&mut self) -> Vec<C> {
-        self.has_failed = true;
+        (self.has_failed, self.failures) = (true, self.failures + 1);
         self.refuses_writes |= self.is_unwatched.1;
         self.end()
     }
