@@ -5,6 +5,7 @@
 
 mod outage;
 mod problems;
+mod refusals;
 
 pub(crate) use problems::Severity;
 
@@ -12,6 +13,7 @@ use crate::directives::Directives;
 use crate::figures::{Core, Figures};
 use crate::nodes::{Health, Link, Node, TOO_LATE};
 use problems::Problem;
+use refusals::Refusals;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -39,6 +41,7 @@ pub struct Finding {
 pub struct Adviser {
     since_ms: BTreeMap<(Problem, String), u64>,
     looked_ms: u64,
+    refusals: Refusals,
     tells_at_once: bool,
 }
 
@@ -53,9 +56,10 @@ impl Adviser {
 
     /// Returns whether a state has lasted from the look at `look_ms` to the last one, and is too young to be told.
     pub fn has_doubts_from(&self, look_ms: u64) -> bool {
-        self.since_ms
-            .iter()
-            .any(|((problem, _), &since_ms)| since_ms <= look_ms && !self.is_due(problem, since_ms))
+        let is_young = |((problem, _), &since_ms): (&(Problem, _), _)| {
+            since_ms <= look_ms && !self.is_due(problem, since_ms)
+        };
+        self.since_ms.iter().any(is_young) || !self.tells_at_once && self.refusals.need_second_look()
     }
 
     fn is_due(&self, problem: &Problem, since_ms: u64) -> bool {
@@ -80,6 +84,10 @@ impl Adviser {
             seen.insert((problem, difference.name.into()), None);
         }
         let is_fresh = now_ms.saturating_sub(self.looked_ms) <= LONGEST_GAP_MS;
+        if !is_fresh {
+            self.refusals = Refusals::default();
+        }
+        self.refusals.look(nodes.iter().filter(|node| takes_writes(is_cluster, node)), &mut seen);
         self.since_ms.retain(|key, _| is_fresh && seen.contains_key(key));
         self.looked_ms = now_ms;
         let mut findings: BTreeMap<Problem, Vec<String>> = BTreeMap::new();
@@ -112,9 +120,16 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
         of_replication(node, &mut add);
         of_sync_commit(node, nodes, &mut add);
         if let Some(figures) = &node.figures {
-            let takes_writes = if is_cluster { !node.slots.is_empty() } else { node.link.is_none() };
+            let takes_writes = takes_writes(is_cluster, node);
             if takes_writes {
                 of_writes(figures, &mut add);
+            }
+            // In a cluster, a primary that loads leaves slots unserved.
+            if figures.signs.is_loading {
+                add(
+                    if takes_writes && !is_cluster { problems::PRIMARY_LOADS } else { problems::LOADING },
+                    None,
+                );
             }
             of_resources(figures, takes_writes, &mut add);
             let (active, parked) = figures.cores.split_at(figures.active_cores);
@@ -125,6 +140,14 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
         }
     }
     seen
+}
+
+fn takes_writes(is_cluster: bool, node: &Node) -> bool {
+    if is_cluster {
+        !node.slots.is_empty()
+    } else {
+        node.link.is_none()
+    }
 }
 
 fn of_health(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<String>)) {
@@ -197,12 +220,14 @@ fn of_writes(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)) {
     if let Some(left_ms) = figures.signs.paused_ms {
         add(problems::PAUSED, Some(format!("{} s left", left_ms.div_ceil(1000))));
     }
+    if let Some(reason) = &figures.signs.held_by {
+        add(problems::WRITES_HELD, Some(reason.clone()));
+    }
 }
 
 fn of_resources(figures: &Figures, takes_writes: bool, add: &mut impl FnMut(Problem, Option<String>)) {
     let signs = &figures.signs;
     let states = [
-        (problems::LOADING, signs.is_loading),
         (problems::AOF_FAILS, signs.aof_fails),
         (problems::SNAPSHOT_FAILS, signs.snapshot_fails),
         (problems::REWRITE_FAILS, signs.aof_rewrite_fails),
@@ -218,9 +243,12 @@ fn of_resources(figures: &Figures, takes_writes: bool, add: &mut impl FnMut(Prob
         add(problems::JOB_STALLS, Some(signs.stalled_jobs.join(", ")));
     }
     // A cache that evicts is meant to be full.
-    let maxmemory = if signs.refuses_when_full { figures.maxmemory } else { 0 };
+    let maxmemory = if signs.refuses_when_full || signs.is_out_of_memory { figures.maxmemory } else { 0 };
     // Ringslot refuses a write that would exceed the limit, so a full node stays a little below it.
     let is_full = takes_writes && figures.memory >= maxmemory - (maxmemory / 100).min(1 << 20);
+    if takes_writes && signs.is_out_of_memory && (maxmemory == 0 || !is_full) {
+        add(problems::OUT_OF_MEMORY, None);
+    }
     let limits = [
         (if is_full { problems::FULL } else { problems::NEAR_MAXMEMORY }, figures.memory, maxmemory),
         (problems::NEAR_MACHINE, signs.resident_memory, signs.system_memory),
@@ -368,6 +396,10 @@ mod tests {
             ("min_slaves_good_slaves:0", LACKS_REPLICAS, "h:1 (it has 0)"),
             ("min_slaves_good_slaves:2 min_slaves_to_write:5", LACKS_REPLICAS, "h:1 (it has 2)"),
             ("loading:1", LOADING, "h:1"),
+            ("out_of_memory:1", OUT_OF_MEMORY, "h:1"),
+            ("paused_reason:shutdown_in_progress", WRITES_HELD, "h:1 (shutdown_in_progress)"),
+            ("master_failover_state:waiting-for-sync", WRITES_HELD, "h:1 (waiting-for-sync)"),
+            ("health:bus_stalled", WRITES_HELD, "h:1 (bus_stalled)"),
             ("used_memory:95 maxmemory:100 maxmemory_policy:noeviction", NEAR_MAXMEMORY, "h:1 (95 %)"),
             ("used_memory_rss:9 total_system_memory:10", NEAR_MACHINE, "h:1 (90 %)"),
             (
@@ -394,10 +426,53 @@ mod tests {
         assert_eq!(lasting(&frozen).iter().map(|it| it.problem).collect::<Vec<_>>(), [HANGS, SILENT]);
         let parked = "active_cores:2 core0:busy_perc=95,cpu_perc=95 core1:busy_perc=80 core2:busy_perc=0 core3:busy_perc=0";
         assert_eq!(lasting(&shard(parked, "")), []);
-        assert_eq!(lasting(&shard("used_memory:100 maxmemory:100 maxmemory_policy:allkeys-lru", "")), []);
         assert_eq!(lasting(&shard("", "master_link_status:down")), [finding(LINK_DOWN, &["h:2"])]);
         let stopped = [finding(STREAM_STOPPED, &["h:2"]), finding(NO_REPLICA, &["h:1"])];
         assert_eq!(lasting(&shard("", "stream_stopped:1")), stopped);
+    }
+
+    #[test]
+    fn a_full_cache_is_a_problem_only_without_keys_to_evict() {
+        for (rest, is_refusing) in [
+            ("allkeys-lru db0:keys=5,expires=0", false),
+            ("allkeys-lru", true),
+            ("volatile-ttl db0:keys=5,expires=0 db1:keys=1,expires=1", false),
+            ("volatile-ttl db0:keys=5,expires=0", true),
+            ("volatile-ttl db0:keys=5,expires=1 out_of_memory:1", true),
+        ] {
+            let found =
+                lasting(&shard(&format!("used_memory:100 maxmemory:100 maxmemory_policy:{rest}"), ""));
+            assert_eq!(found, Vec::from_iter(is_refusing.then(|| finding(FULL, &["h:1 (100 %)"]))), "{rest}");
+        }
+    }
+
+    #[test]
+    fn a_standalone_primary_that_loads_is_critical() {
+        let (nodes, none) = (shard("loading:1", ""), Directives::default());
+        assert_eq!(
+            Adviser::without_patience().handle_nodes(0, false, &nodes, &none),
+            [finding(PRIMARY_LOADS, &["h:1"])]
+        );
+    }
+
+    #[test]
+    fn refusals_are_a_problem_while_their_count_grows() {
+        let mut adviser = Adviser::default();
+        let mut look = |info: &str| {
+            let found = adviser.handle_nodes(0, true, &shard(info, ""), &Directives::default());
+            (found, adviser.has_doubts_from(0))
+        };
+        let refusing = |place| (vec![finding(REFUSES_WRITES, &[place])], false);
+        assert_eq!(look("errorstat_NOREPLICAS:count=3"), (vec![], true));
+        assert_eq!(look("errorstat_NOREPLICAS:count=4"), refusing("h:1 (NOREPLICAS)"));
+        assert_eq!(
+            look("errorstat_NOREPLICAS:count=4 errorstat_OOM:count=1"),
+            (vec![], false),
+            "a reply was too large"
+        );
+        assert_eq!(look("used_memory:99 maxmemory:100 errorstat_OOM:count=2"), refusing("h:1 (OOM)"));
+        let known = "errorstat_NOREPLICAS:count=9 min_slaves_good_slaves:0 health:aof_stalls";
+        assert_eq!(look(known).0, [finding(DISK_STALLS, &["h:1"])]);
     }
 
     #[test]

@@ -10,6 +10,9 @@ const MOST_CORES: usize = 256;
 /// The most reasons to wait that are kept.
 const MOST_WAITS: usize = 32;
 
+/// The codes of the errors with which a primary refuses writes.
+pub const REFUSALS: [&str; 3] = ["OOM", "NOREPLICAS", "MISCONF"];
+
 /// The figures of a node that has answered.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Figures {
@@ -97,7 +100,14 @@ pub struct Signs {
     pub maxclients: u64,
     pub resident_memory: u64,
     pub system_memory: u64,
+    /// Whether the policy evicts nothing, or finds no key that it may evict.
     pub refuses_when_full: bool,
+    /// Whether the node says that it refuses commands which need memory. Other servers do not tell.
+    pub is_out_of_memory: bool,
+    /// How many errors the node has sent for each of [`REFUSALS`].
+    pub refusals: [u64; REFUSALS.len()],
+    /// What else than CLIENT PAUSE holds writes up.
+    pub held_by: Option<String>,
     /// The good replicas and the needed ones, if `min-replicas-to-write` is in force.
     pub good_replicas: Option<(u64, u64)>,
     /// For how much longer CLIENT PAUSE holds writes up.
@@ -135,12 +145,15 @@ impl Figures {
             active => active.min(cores.len()),
         };
         let is_replica = info.text("role") == "slave";
+        let count_keys =
+            |column| info.numbered("db").map(|db| db.number(column)).fold(0, u64::saturating_add);
+        let errors = |code| info.named("errorstat_").find(|(name, _)| *name == code);
         Figures {
             product,
             version: printable(info.text(version).as_bytes()),
             uptime_s: info.number("uptime_in_seconds"),
             ops_per_s: info.number("instantaneous_ops_per_sec"),
-            keys: info.numbered("db").map(|db| db.number("keys")).fold(0, u64::saturating_add),
+            keys: count_keys("keys"),
             clients: info.number("connected_clients"),
             memory: info.number("used_memory"),
             maxmemory: info.number("maxmemory"),
@@ -172,7 +185,14 @@ impl Figures {
                     .filter(|&bytes| bytes > 0)
                     .min()
                     .unwrap_or(0),
-                refuses_when_full: info.text("maxmemory_policy") == "noeviction",
+                refuses_when_full: match info.text("maxmemory_policy") {
+                    policy if policy.starts_with("volatile-") => count_keys("expires") == 0,
+                    policy if policy.starts_with("allkeys-") => count_keys("keys") == 0,
+                    policy => policy == "noeviction",
+                },
+                is_out_of_memory: info.text("out_of_memory") == "1",
+                refusals: REFUSALS.map(|code| errors(code).map_or(0, |(_, line)| line.number("count"))),
+                held_by: held_by(info).map(|reason| printable(reason.as_bytes())),
                 // Other servers do not tell how many they need.
                 good_replicas: info
                     .text("min_slaves_good_slaves")
@@ -190,4 +210,13 @@ impl Figures {
             },
         }
     }
+}
+
+/// Returns what holds the writes of a node up, if that is not CLIENT PAUSE.
+fn held_by<'a>(info: &Info<'a>) -> Option<&'a str> {
+    let other_than =
+        |name, usual: &[&str]| Some(info.text(name)).filter(|it| !it.is_empty() && !usual.contains(it));
+    other_than("paused_reason", &["none", "client_pause"])
+        .or(other_than("master_failover_state", &["no-failover"]))
+        .or(Some(info.text("health")).filter(|health| matches!(*health, "busy" | "bus_stalled")))
 }

@@ -35,7 +35,7 @@ pub struct Node {
     /// The host and the client port, for people.
     pub address: String,
     /// The node's `cluster-announce-hostname`.
-    pub(crate) hostname: Option<String>,
+    pub hostname: Option<String>,
     /// The node's `availability-zone`.
     pub(crate) zone: Option<String>,
     /// How the node is asked.
@@ -198,17 +198,10 @@ pub fn list(is_cluster: bool, answer: &Answer) -> Result<Vec<Node>, String> {
 }
 
 fn of_cluster(reply: &str) -> Option<Vec<Node>> {
-    let mut listed: Vec<_> = ListedNode::parse_all(reply)?.into_iter().zip(reply.lines()).collect();
-    listed.retain(|(node, _)| !node.flags.has(NodeFlags::HANDSHAKE));
-    listed.sort_by_key(|(node, _)| (node.ip, node.port));
-    let node = |(index, (node, line))| Node { hostname: hostname(line), ..member(node, index < MOST_ASKED) };
-    Some(listed.into_iter().enumerate().map(node).collect())
-}
-
-/// Returns the host name in a line of CLUSTER NODES: `id ip:port@bus-port,hostname ...`.
-fn hostname(line: &str) -> Option<String> {
-    let name = line.split_ascii_whitespace().nth(1)?.split(',').nth(1)?;
-    (!name.is_empty()).then(|| printable(name.as_bytes()))
+    let mut listed = ListedNode::parse_all(reply)?;
+    listed.retain(|node| !node.flags.has(NodeFlags::HANDSHAKE));
+    listed.sort_by_key(|node| (node.ip, node.port));
+    Some(listed.into_iter().enumerate().map(|(index, node)| member(node, index < MOST_ASKED)).collect())
 }
 
 /// Returns the zones in a reply to CLUSTER SHARDS, by the ids of the nodes.
@@ -232,6 +225,7 @@ fn member(listed: ListedNode<'_>, may_be_asked: bool) -> Node {
     Node {
         id: listed.id.into(),
         address: address(listed.ip, listed.port),
+        hostname: listed.hostname.map(|name| printable(name.as_bytes())),
         way,
         silence,
         is_unreachable,

@@ -51,6 +51,7 @@ pub struct Acceptor {
 pub struct Connector {
     config: Arc<ClientConfig>,
     sni: Option<ServerName<'static>>,
+    scrutiny: Scrutiny,
     term: Arc<Term>,
 }
 
@@ -134,6 +135,21 @@ impl Connector {
         let name = name.unwrap_or_else(|| Ipv4Addr::UNSPECIFIED.into());
         Ok(Session::new(ClientConnection::new(Arc::clone(&self.config), name)?.into(), &self.term))
     }
+
+    /// Does the same for a host with several names. The first is told to the server. If its certificate needs a name, any of them
+    /// will do. `--sni` replaces them all.
+    pub fn connect_to_any(&self, names: &[String]) -> Result<Session, Error> {
+        let (host, others) = names.split_first().map_or(("", names), |(host, others)| (host, others));
+        if others.is_empty() || self.sni.is_some() {
+            return self.connect(host);
+        }
+        let other_names = others.iter().filter_map(|name| name.clone().try_into().ok()).collect();
+        let verifier =
+            OfServers { trust: Arc::clone(&self.term.trust), scrutiny: self.scrutiny, other_names };
+        let mut config = ClientConfig::clone(&self.config);
+        config.dangerous().set_certificate_verifier(Arc::new(verifier));
+        Connector { config: Arc::new(config), ..self.clone() }.connect(host)
+    }
 }
 
 impl Basis {
@@ -179,6 +195,7 @@ impl Basis {
             .with_custom_certificate_verifier(Arc::new(OfServers {
                 trust: Arc::clone(&self.trust),
                 scrutiny,
+                other_names: Vec::new(),
             }));
         let mut config = match own {
             Some(own) => builder.with_client_cert_resolver(own.resolver.clone()),
@@ -186,6 +203,6 @@ impl Basis {
         };
         // rustls keeps sessions by host, and the nodes on one host differ by their ports.
         config.resumption = Resumption::disabled();
-        Ok(Connector { config: Arc::new(config), sni: None, term: Arc::clone(&self.term) })
+        Ok(Connector { config: Arc::new(config), sni: None, scrutiny, term: Arc::clone(&self.term) })
     }
 }

@@ -1,5 +1,6 @@
 //! Reads the files that settings name. The calls block, so they are not for a data core.
 
+use crate::trust::Trust;
 use crate::{KeyPair, LoadError, Settings};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -13,6 +14,8 @@ const SYSTEM_BUNDLES: [&str; 4] = [
     "/etc/ssl/ca-bundle.pem",
     "/etc/ssl/cert.pem",
 ];
+/// Where they keep single CAs.
+const SYSTEM_DIR: &str = "/etc/ssl/certs";
 
 /// The contents of a node's files. Two values are equal if no file has changed between the reads.
 #[derive(PartialEq, Eq)]
@@ -60,10 +63,7 @@ pub(crate) fn read_pair(pair: &KeyPair) -> Result<PairFiles, LoadError> {
 pub(crate) fn read_cas(file: Option<&Path>, dir: Option<&Path>) -> Result<Vec<File>, LoadError> {
     let mut paths = Vec::new();
     if let Some(dir) = dir {
-        let entries = dir.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-        paths = entries.map_err(|error| LoadError::Read { file: dir.into(), error })?;
-        paths.retain(|path: &PathBuf| has_hashed_name(path) && path.exists());
-        paths.sort();
+        paths = hashed_files(dir).map_err(|error| LoadError::Read { file: dir.into(), error })?;
         if paths.is_empty() && file.is_none() {
             return Err(LoadError::NotHashed(dir.into()));
         }
@@ -73,10 +73,30 @@ pub(crate) fn read_cas(file: Option<&Path>, dir: Option<&Path>) -> Result<Vec<Fi
     file.into_iter().map(read).chain(of_dir).collect()
 }
 
+/// Reads the CAs that OpenSSL trusts by default: a bundle, and directories. Unlike there, `SSL_CERT_FILE` alone replaces both.
 pub(crate) fn read_system_cas() -> Result<Vec<File>, LoadError> {
-    let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from);
+    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+    let named = variable("SSL_CERT_FILE").map(PathBuf::from);
+    let dirs = variable("SSL_CERT_DIR").or_else(|| named.is_none().then(|| SYSTEM_DIR.into()));
     let bundle = named.or_else(|| SYSTEM_BUNDLES.iter().map(PathBuf::from).find(|path| path.exists()));
-    Ok(vec![read(&bundle.ok_or(LoadError::NoSystemCas)?)?])
+    let mut files = Vec::from_iter(bundle.as_deref().map(read).transpose()?);
+    // OpenSSL opens only the file that it needs, so a missing directory or another CA's broken file does no harm.
+    let paths =
+        dirs.iter().flat_map(std::env::split_paths).flat_map(|dir| hashed_files(&dir).unwrap_or_default());
+    let usable =
+        paths.filter_map(|path| read(&path).ok()).filter(|it| Trust::new(std::slice::from_ref(it)).is_ok());
+    files.extend(usable.map(|file| File { is_of_dir: true, ..file }));
+    if files.is_empty() {
+        return Err(LoadError::NoSystemCas);
+    }
+    Ok(files)
+}
+
+fn hashed_files(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = dir.read_dir()?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    paths.retain(|path| has_hashed_name(path) && path.exists());
+    paths.sort();
+    Ok(paths)
 }
 
 fn has_hashed_name(path: &Path) -> bool {

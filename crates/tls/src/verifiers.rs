@@ -4,6 +4,7 @@
 use crate::certificate;
 use crate::trust::{Side, Trust};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::verify_server_name;
 use rustls::crypto::{aws_lc_rs, verify_tls13_signature_with_raw_key, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -89,6 +90,8 @@ pub(crate) enum Scrutiny {
 pub(crate) struct OfServers {
     pub trust: Arc<Trust>,
     pub scrutiny: Scrutiny,
+    /// The names that a certificate may have in place of the one that the server is told.
+    pub other_names: Vec<ServerName<'static>>,
 }
 
 impl ServerCertVerifier for OfServers {
@@ -104,7 +107,10 @@ impl ServerCertVerifier for OfServers {
             self.trust.verify(own, intermediates, Some(now), Side::Server)?;
         }
         if self.scrutiny == Scrutiny::ChainAndName {
-            rustls::client::verify_server_name(&own.try_into()?, name)?;
+            let own = own.try_into()?;
+            if !self.other_names.iter().any(|other| verify_server_name(&own, other).is_ok()) {
+                verify_server_name(&own, name)?;
+            }
         }
         Ok(ServerCertVerified::assertion())
     }

@@ -1,5 +1,6 @@
 //! A connection to a node: it sends commands and waits for their replies.
 
+use crate::names::{Names, CONNECT_WITHIN};
 use crate::transport::{Stream, TlsOptions, Transport};
 use resp::{read_response, write_command, Response};
 use std::error::Error;
@@ -7,13 +8,11 @@ use std::ffi::OsString;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 /// How long a node may be silent. A node that makes a snapshot sends a line feed each second.
 pub const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 /// The longest password file that is read.
@@ -68,12 +67,18 @@ pub struct Login {
     user: Option<String>,
     password: Option<Vec<u8>>,
     transport: Transport,
+    names: Names,
 }
 
 impl Login {
     /// Returns a login. Without a password, nothing is sent.
     pub fn new(user: Option<String>, password: Option<Vec<u8>>, transport: Transport) -> Login {
-        Login { user, password, transport }
+        Login { user, password, transport, names: Names::default() }
+    }
+
+    /// Returns what is known of the names of the nodes.
+    pub fn names(&self) -> &Names {
+        &self.names
     }
 }
 
@@ -107,7 +112,7 @@ impl Access {
             )
             .into());
         }
-        Ok(Login { user: self.user.clone(), password, transport: self.tls.transport()? })
+        Ok(Login::new(self.user.clone(), password, self.tls.transport()?))
     }
 }
 
@@ -117,6 +122,7 @@ pub struct Client {
     stream: BufReader<Stream>,
     /// How long the node may be silent.
     patience: Duration,
+    names: Names,
 }
 
 impl Client {
@@ -131,9 +137,9 @@ impl Client {
         login: &Login,
         patience: Duration,
     ) -> Result<Client, Box<dyn Error>> {
-        let stream = open(address, &login.transport)
-            .map_err(|error| format!("cannot connect to {address}: {error}"))?;
-        let mut client = Client { address: address.clone(), stream: BufReader::new(stream), patience };
+        let stream = open(address, login).map_err(|error| format!("cannot connect to {address}: {error}"))?;
+        let (stream, names) = (BufReader::new(stream), login.names.clone());
+        let mut client = Client { address: address.clone(), stream, patience, names };
         client.set_patience(patience)?;
         if let Some(password) = &login.password {
             let mut args = vec![&b"AUTH"[..]];
@@ -149,6 +155,11 @@ impl Client {
     /// Returns the address of the node.
     pub fn address(&self) -> &Address {
         &self.address
+    }
+
+    /// Returns the names of the login with which the connection was made.
+    pub fn names(&self) -> &Names {
+        &self.names
     }
 
     /// Sends a command, and returns its reply. Fails if the reply is an error.
@@ -266,21 +277,13 @@ fn read_any_length(stream: &mut impl BufRead) -> io::Result<Response> {
     Ok(Response::Text(text))
 }
 
-fn open(address: &Address, transport: &Transport) -> io::Result<Stream> {
-    let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    for found in (address.host.as_str(), address.port).to_socket_addrs()? {
-        match TcpStream::connect_timeout(&found, CONNECT_WITHIN) {
-            Ok(stream) => {
-                stream.set_nodelay(true)?;
-                stream.set_write_timeout(Some(ANSWER_WITHIN))?;
-                // A plain port may take a handshake for the beginning of a command, and wait for its end.
-                stream.set_read_timeout(Some(CONNECT_WITHIN))?;
-                return transport.begin(stream, &address.host);
-            }
-            Err(error) => last = error,
-        }
-    }
-    Err(last)
+fn open(address: &Address, login: &Login) -> io::Result<Stream> {
+    let socket = login.names.connect(address)?;
+    socket.set_nodelay(true)?;
+    socket.set_write_timeout(Some(ANSWER_WITHIN))?;
+    // A plain port may take a handshake for the beginning of a command, and wait for its end.
+    socket.set_read_timeout(Some(CONNECT_WITHIN))?;
+    login.transport.begin_with_any(socket, &login.names.of_certificate(address))
 }
 
 #[cfg(test)]

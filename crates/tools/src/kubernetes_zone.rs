@@ -7,7 +7,6 @@ use crate::transport::{TlsOptions, Transport};
 use serde_json::Value;
 use std::error::Error;
 use std::io::{Read, Write};
-use std::net::{TcpStream, ToSocketAddrs};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -77,8 +76,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
 }
 
 fn ask(transport: &Transport, host: &str, port: u16, request: &str) -> Result<Vec<u8>, Box<dyn Error>> {
-    let address = (host, port).to_socket_addrs()?.next().ok_or("the API server has no address")?;
-    let socket = TcpStream::connect_timeout(&address, PATIENCE)?;
+    let socket = crate::names::connect(host, port, None)?;
     socket.set_read_timeout(Some(PATIENCE))?;
     socket.set_write_timeout(Some(PATIENCE))?;
     let (mut stream, mut answer) = (transport.begin(socket, host)?, Vec::new());

@@ -26,6 +26,7 @@ mod key_reader;
 pub mod kubernetes_zone;
 mod members;
 pub mod mirror;
+mod names;
 mod native_reader;
 mod output;
 mod progress;

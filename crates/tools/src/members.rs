@@ -64,6 +64,7 @@ impl Primary {
 
 /// Returns a connection to the first of these nodes that answers.
 pub fn connect_any(addresses: &[Address], login: &Login) -> Result<Client, Box<dyn Error>> {
+    login.names().add_seeds(addresses);
     let mut failed = Vec::new();
     for address in addresses {
         match Client::connect(address, login) {
@@ -84,6 +85,7 @@ pub fn primaries(client: &mut Client) -> Result<Option<Vec<Primary>>, Box<dyn Er
     let text = by_whole_nodes(client, text)?;
     let all = ListedNode::parse_all(&text);
     let all = all.ok_or_else(|| format!("{} describes its cluster in an unknown way", client.address()))?;
+    all.iter().for_each(|node| client.names().add_listed(address(node, client.address()), node.hostname));
     let with_replicas = |primary: Primary| {
         let replicas = all.iter().filter(|node| node.primary == Some(primary.id.as_str()));
         let replicas = replicas.map(|node| (node.id.to_owned(), address(node, client.address()))).collect();

@@ -75,6 +75,7 @@ pub fn run(options: &Options) -> ExitCode {
 /// Looks at the nodes until each doubtful state of the first look has passed, or has become a problem.
 fn watch(options: &Options) -> Result<Summary, Box<dyn Error>> {
     let (login, mut seeds) = (options.access.login()?, options.cluster.clone());
+    login.names().add_seeds(&seeds);
     let mut adviser = if options.no_wait { Adviser::without_patience() } else { Adviser::default() };
     let mut first_look = None;
     loop {
@@ -117,7 +118,9 @@ fn look(seed: &Address, login: &Login) -> Result<Look, String> {
         Way::None => None,
         Way::Here => Some(Asking::begin(seed.clone(), login, commands)),
         Way::Port(host, port) => {
-            Some(Asking::begin(Address { host: host.clone(), port: *port }, login, commands))
+            let address = Address { host: host.clone(), port: *port };
+            login.names().add_listed(address.clone(), node.hostname.as_deref());
+            Some(Asking::begin(address, login, commands))
         }
     };
     let names: Vec<&str> = config::TABLE.iter().filter(|it| it.is_shared()).map(|it| it.name).collect();

@@ -77,8 +77,13 @@ impl Transport {
 
     /// Makes a stream of a new connection to `host`. Fails if the handshake does, within the socket's timeouts.
     pub fn begin(&self, socket: TcpStream, host: &str) -> io::Result<Stream> {
+        self.begin_with_any(socket, &[host.to_owned()])
+    }
+
+    /// Does the same for a host with several names, of which its certificate needs one.
+    pub(crate) fn begin_with_any(&self, socket: TcpStream, names: &[String]) -> io::Result<Stream> {
         let Some(connector) = &self.0 else { return Ok(Stream::Plain(socket)) };
-        match tls::Stream::handshake(socket, connector.connect(host)?) {
+        match tls::Stream::handshake(socket, connector.connect_to_any(names)?) {
             Ok(stream) => Ok(Stream::Tls(Box::new(stream))),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer the TLS handshake"))

@@ -14,3 +14,4 @@ mod init;
 mod operators;
 mod slow;
 mod status;
+pub mod tool_names;

@@ -1,10 +1,13 @@
 //! `ringslot status`. The crate `console` has the tests of the judgement.
 
+use ringslot_tests::client::Client;
 use ringslot_tests::nodes::AGREE;
 use ringslot_tests::one_address::Shard;
+use ringslot_tests::program::Program;
+use ringslot_tests::replicas::{self, count};
 use ringslot_tests::server::{free_port, Setup};
 use ringslot_tests::tools::{self, Answer};
-use ringslot_tests::{process, wait};
+use ringslot_tests::{process, wait, with_peers};
 use serde_json::{json, Value};
 
 fn status(ports: &[u16], options: &[&str]) -> Answer {
@@ -77,6 +80,76 @@ fn a_primary_that_takes_no_writes_is_critical() {
             await_status(&[server.port()], code, part);
         }
     }
+}
+
+#[test]
+fn a_volatile_policy_is_critical_when_it_has_no_key_left_to_evict() {
+    let server = Setup::subject(2).with("maxmemory", "4mb").with("maxmemory-policy", "allkeys-lru").start();
+    let (mut client, mut random) = (server.client(), 1_u64);
+    let mut write = |client: &mut Client| {
+        let digits = (0..1000).map(|_| {
+            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            random.to_string()
+        });
+        let value: String = digits.collect();
+        client.call(&["SET", &value[..30], &value])
+    };
+    (0..600).for_each(|_| write(&mut client).ok());
+    await_status(&[server.port()], 0, "ok");
+    for policy in ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"] {
+        client.call(&["CONFIG", "SET", "maxmemory-policy", policy]).ok();
+        assert!((0..1000).any(|_| write(&mut client).is_error()), "{policy}");
+        await_status(&[server.port()], 2, "only keys with a TTL");
+    }
+    client.call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]).ok();
+    await_status(&[server.port()], 0, "ok");
+    client.call(&["CONFIG", "SET", "maxmemory", "1"]).ok();
+    await_status(&[server.port()], 2, "OOM");
+    client.call(&["CONFIG", "SET", "maxmemory-policy", "noeviction"]).ok();
+    wait::until(AGREE, || (count(&mut client, "memory", "out_of_memory") == 1).then_some(()))
+        .expect("INFO tells it");
+}
+
+#[test]
+fn a_failed_snapshot_and_a_failover_that_waits_are_critical() {
+    let [primary, replica] = [(); 2].map(|()| replicas::server(Program::subject(), 1, &[("save", "3600 1")]));
+    let mut client = primary.client();
+    let in_the_way = primary.dir().join("dump.rdb");
+    std::fs::create_dir(&in_the_way).expect("our own directory");
+    client.call(&["BGSAVE"]);
+    await_status(&[primary.port()], 2, "The last snapshot has failed");
+    assert!(client.call(&["SET", "k", "1"]).text().starts_with("MISCONF"));
+    assert!(count(&mut client, "persistence", "rdb_saves_consecutive_failures") > 0);
+    std::fs::remove_dir(&in_the_way).expect("our own directory");
+    await_status(&[primary.port()], 0, "ok");
+    assert_eq!(count(&mut client, "persistence", "rdb_saves_consecutive_failures"), 0);
+
+    replicas::follow(&mut replica.client(), primary.port());
+    replicas::wait_in_sync(&mut client, &mut replica.client());
+    process::freeze(replica.pid());
+    client.call(&["SET", "k", "1"]).ok();
+    client.call(&["FAILOVER"]).ok();
+    await_status(&[primary.port()], 2, "failover_in_progress");
+    client.call(&["FAILOVER", "ABORT"]).ok();
+    await_status(&[primary.port()], 0, "ok");
+}
+
+with_peers!(refusals_that_info_does_not_explain_are_critical: valkey, redis_8);
+fn refusals_that_info_does_not_explain_are_critical(peer: &Program) {
+    let [primary, replica] = [(); 2].map(|()| replicas::server(peer.clone(), 1, &[]));
+    let (mut client, port) = (primary.client(), primary.port());
+    replicas::follow(&mut replica.client(), port);
+    replicas::wait_in_sync(&mut client, &mut replica.client());
+    client.call(&["CONFIG", "SET", "min-replicas-to-write", "2"]).ok();
+    assert!(client.call(&["SET", "k", "1"]).is_error());
+    let asking = std::thread::spawn(move || status(&[port], &[]));
+    wait::until(4 * AGREE, || {
+        (client.call(&["SET", "k", "1"]).is_error() && asking.is_finished()).then_some(())
+    });
+    let Answer { code, text } = asking.join().expect("it has run");
+    assert!(code == 2 && text.contains("NOREPLICAS"), "{text}");
+    client.call(&["CONFIG", "SET", "min-replicas-to-write", "0"]).ok();
+    assert_eq!(status(&[port], &[]).code, 0, "old errors do not count");
 }
 
 #[test]

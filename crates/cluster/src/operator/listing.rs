@@ -16,6 +16,8 @@ pub struct ListedNode<'a> {
     pub id: &'a str,
     /// The node's address. It is empty until the node has met another one.
     pub ip: &'a str,
+    /// The node's `cluster-announce-hostname`.
+    pub hostname: Option<&'a str>,
     /// The client port.
     pub port: u16,
     /// The node's role and health.
@@ -54,6 +56,7 @@ impl<'a> ListedNode<'a> {
         let mut node = ListedNode {
             id,
             ip,
+            hostname: address.split(',').nth(1).filter(|name| !name.is_empty() && !name.contains('=')),
             port: port.parse().ok()?,
             flags: NodeFlags::NAMES.iter().fold(NodeFlags::default(), add),
             primary: (primary != "-").then_some(primary),

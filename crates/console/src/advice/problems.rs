@@ -217,7 +217,32 @@ pub const FULL: Problem = problem(
     Critical,
     0,
     "A primary has reached maxmemory",
-    "Writes get OOM. Raise maxmemory, delete keys, choose a maxmemory-policy that evicts, or add a shard.",
+    "Writes get OOM. Raise maxmemory, delete keys, choose a maxmemory-policy that evicts, or add a shard. A volatile policy evicts \
+     only keys with a TTL.",
+);
+pub const OUT_OF_MEMORY: Problem = problem(
+    Critical,
+    0,
+    "A primary has no memory for writes",
+    "Writes get OOM. If the log says that the system has no memory left, give the process more. Otherwise raise maxmemory.",
+);
+pub const REFUSES_WRITES: Problem = problem(
+    Critical,
+    0,
+    "A primary is refusing writes",
+    "Clients get these errors. For OOM raise maxmemory, for NOREPLICAS start replicas, and for MISCONF check the disk.",
+);
+pub const WRITES_HELD: Problem = problem(
+    Critical,
+    5,
+    "The writes of a primary are held up",
+    "Its log tells for what it waits. FAILOVER ABORT ends a failover, SHUTDOWN ABORT a shutdown, and SCRIPT KILL a script.",
+);
+pub const PRIMARY_LOADS: Problem = problem(
+    Critical,
+    2,
+    "A primary is loading its data",
+    "Clients get LOADING until that has ended. INFO persistence has the progress.",
 );
 pub const HANGS: Problem = problem(
     Critical,

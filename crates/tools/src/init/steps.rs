@@ -95,7 +95,12 @@ fn addresses(layout: &Layout<'_>) -> String {
         "URL for applications: {}\n    secrets/app.url has it with the password.\n",
         layout.url("PASSWORD")
     );
-    if layout.is_cluster() && layout.options.one_address.is_none() {
+    let needs_cluster_client = layout.is_cluster() && layout.options.one_address.is_none();
+    if layout.options.tls && !needs_cluster_client {
+        // The URL itself cannot have these options, because go-redis refuses those that it does not know.
+        text += "    For Celery, append ?ssl_cert_reqs=required&ssl_ca_certs=ca.crt to it.\n";
+    }
+    if needs_cluster_client {
         text += &format!("    Applications need a cluster client, with the seeds {}. For other clients, use --one-address.\n", layout.seeds());
     }
     let (scheme, remark) = match layout.options.tls {

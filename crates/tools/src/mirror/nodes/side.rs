@@ -295,7 +295,10 @@ impl Side {
             none => none.insert(Client::connect_within(&address, login, SURVEY_WITHIN)?),
         };
         if let Some((name, _)) = &self.url.sentinel {
-            return Ok(vec![ask_sentinel(guide, name)?]);
+            let primary = ask_sentinel(guide, name)?;
+            self.url.login.names().add_seeds(&self.url.seeds);
+            self.url.login.names().add_listed(primary.clone(), None);
+            return Ok(vec![primary]);
         }
         let primaries = members::primaries(guide)?.unwrap_or_default();
         let replicas =
