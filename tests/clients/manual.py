@@ -29,7 +29,7 @@ elif client == "RQ":
     SimpleWorker([queue], connection=queue.connection).work(burst=True)
     assert job.return_value() == 5
 elif client == "Celery":
-    exec(code, names)
+    exec(code, names)  # noqa: S102
     app = names["app"]
     # Without these options, the broker would accept any certificate.
     assert app.connection().ssl.keys() == {"ssl_cert_reqs", "ssl_ca_certs"}
@@ -41,13 +41,13 @@ elif client == "Celery":
     with start_worker(app, perform_ping_check=False, shutdown_timeout=DEADLINE_S):
         assert add.delay(2, 3).get() == 5
 elif client == "Django":
-    exec(code, names)
+    exec(code, names)  # noqa: S102
     settings.configure(CACHES=names["CACHES"])
     django.setup()
     caches["default"].set("page", [1, 2])
     assert caches["default"].get("page") == [1, 2]
 else:
     assert client == "cluster", client
-    exec(code, names)
+    exec(code, names)  # noqa: S102
     assert names["cluster"].mget_nonatomic("greeting", "order:1") == ["hello", "paid"]
 print("1 passed, 0 failed")
