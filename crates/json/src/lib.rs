@@ -54,6 +54,8 @@ pub enum Origin {
     /// A client, or Ringslot.
     #[default]
     Ringslot,
+    /// A client of a node that announces Valkey. Its write has the effect that it has in valkey-json.
+    ValkeyClient,
     /// RedisJSON 2, in Redis before version 8.
     RedisStack,
     /// Redis 8.

@@ -62,6 +62,16 @@ impl Number {
         }
     }
 
+    /// Returns the integer for a double that has no fraction and fits an `i64`.
+    pub(crate) fn as_whole(self) -> Option<Number> {
+        match self {
+            Number::Float(float) if float.fract() == 0.0 && float.abs() < i64::MAX as f64 => {
+                Some(Number::Integer(float as i128))
+            }
+            _ => None,
+        }
+    }
+
     /// Appends the shortest text that reads as this number.
     pub fn print(self, into: &mut impl Extend<u8>) {
         match self {

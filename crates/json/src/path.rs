@@ -50,6 +50,11 @@ type AllLocated<'a> = SmallVec<[Located<'a>; 1]>;
 impl<'p> Path<'p> {
     /// Parses a path.
     pub fn parse(text: &'p [u8]) -> Result<Path<'p>, Error> {
+        Path::parse_from(text, Origin::Ringslot)
+    }
+
+    /// Parses a path as its origin means it. For a client of Valkey, `$a` is `$.a` and not the member `$a`.
+    pub fn parse_from(text: &'p [u8], origin: Origin) -> Result<Path<'p>, Error> {
         if matches!(text, b"$" | b".") {
             return Ok(Path { text, is_legacy: text == b".", segments: Segments::new(), projection: None });
         }
@@ -57,7 +62,7 @@ impl<'p> Path<'p> {
             return Err(Error::PathTooLong);
         }
         std::str::from_utf8(text).map_err(|error| Error::Path(error.valid_up_to() + 1))?;
-        scan::Scanner::new(text).path()
+        scan::Scanner::new(text).path(origin == Origin::ValkeyClient)
     }
 
     /// Returns whether the path has the old syntax.
@@ -114,11 +119,16 @@ impl<'p> Path<'p> {
         origin: Origin,
         budget: &mut Budget,
     ) -> Result<(AllLocated<'a>, Dispute), Error> {
+        // A write names what it changes.
+        if self.segments.last().is_some_and(|last| matches!(last.selector, Selector::Container)) {
+            return Err(Error::Path(self.text.len() + 1));
+        }
         if origin == Origin::Valkey {
             valkey::check(self.query()?, root, budget)?;
         }
         let mut search = Search::new(root, budget);
-        search.dispute.raise_if(origin != Origin::Ringslot && self.has_disputed_spelling(), Dispute::Redis);
+        let is_foreign = !matches!(origin, Origin::Ringslot | Origin::ValkeyClient);
+        search.dispute.raise_if(is_foreign && self.has_disputed_spelling(), Dispute::Redis);
         Ok((search.locate(self.query()?)?, search.dispute))
     }
 

@@ -4,6 +4,7 @@
 //! 2. If a write replaces, removes or merges into a value, it passes over the matches within that value.
 //! 3. A write from Redis or Valkey fails if it has had another effect there. To follow them would be wrong later: the AOF and
 //!    further replicas get the same command, and do not know where it came from.
+//! 4. The write of a client of Valkey has Valkey's effect. If that is another one, the write is logged by its result.
 
 mod merge;
 mod portable;
@@ -81,6 +82,8 @@ pub struct Plan<'w> {
     /// The values into which a patch is merged.
     merged: SmallVec<[Place; 1]>,
     dispute: Dispute,
+    /// Whether the write has an effect that only valkey-json gives it (rule 4).
+    is_valkeys_own: bool,
 }
 
 struct Planner<'w, 'b> {
@@ -107,6 +110,7 @@ impl Write {
             has_matches: !matches.is_empty(),
             merged: SmallVec::new(),
             dispute,
+            is_valkeys_own: false,
         };
         let mut planner = Planner { plan, origin, budget };
         match self {
@@ -180,6 +184,14 @@ impl<'w> Planner<'w, '_> {
         Ok(())
     }
 
+    /// Applies rules 3 and 4 where Valkey has another effect. Returns whether the write is to have that one.
+    fn follows_valkey_if(&mut self, differs: bool) -> Result<bool, Error> {
+        self.unlike_valkey_if(|| differs)?;
+        let follows = differs && self.origin == Origin::ValkeyClient;
+        self.plan.is_valkeys_own |= follows;
+        Ok(follows)
+    }
+
     fn count(&mut self, container: Json<'_>) -> Result<usize, Error> {
         self.budget.read(container.scanned_bytes())?;
         Ok(container.count())
@@ -201,10 +213,12 @@ impl<'w> Planner<'w, '_> {
             // Valkey adds nothing during a recursive descent.
             return self.unlike_valkey_if(|| self.plan.changed > 0 && path.descends());
         }
-        if self.origin == Origin::Valkey && !path.descends() {
+        let may_add = self.origin == Origin::Valkey
+            || self.origin == Origin::ValkeyClient && condition == Condition::Always;
+        if may_add && !path.descends() && !path.is_singular() {
             // Valkey also adds the member to the objects that lack it.
             self.add_member(root, path, value)?;
-            self.unlike_valkey_if(|| self.plan.changed > 0)?;
+            self.follows_valkey_if(self.plan.changed > 0)?;
         }
         for found in outermost(matches) {
             check_depth(found.place.len(), value)?;
@@ -246,14 +260,19 @@ impl<'w> Planner<'w, '_> {
     fn clear(&mut self, found: Located<'_>) -> Result<(), Error> {
         let value = found.value;
         // Valkey also empties strings, and sets booleans to false.
-        self.unlike_valkey_if(|| {
-            value.string_len().is_some_and(|len| len > 0) || value.boolean() == Some(true)
-        })?;
+        let is_set = value.boolean() == Some(true) || value.type_of() == Type::String && value.text_len() > 2;
+        let clears_more = self.follows_valkey_if(is_set)?;
         let cleared: &[u8] = match value.type_of() {
+            Type::String if clears_more => b"\"\"",
+            Type::Boolean if clears_more => b"false",
             Type::Array if value.text_len() > 2 => b"[]",
             Type::Object if value.text_len() > 2 => b"{}",
-            _ if value.number().is_some_and(|number| number.to_f64() != 0.0) => b"0",
-            _ => return Ok(()),
+            _ if value.number().is_none_or(|number| number.to_f64() == 0.0) => return Ok(()),
+            Type::Number if self.origin == Origin::ValkeyClient => {
+                self.plan.is_valkeys_own = true;
+                b"0.0"
+            }
+            _ => b"0",
         };
         self.plan.changed += 1;
         self.replace(&found, cleared)
@@ -286,9 +305,13 @@ impl<'w> Planner<'w, '_> {
             }
             Write::Compute(arithmetic, operand) => {
                 let Some(old) = value.number() else { return Ok(None) };
-                let (new, mut text) = (arithmetic.of(old, *operand)?, SmallVec::new());
+                let (mut new, mut text) = (arithmetic.of(old, *operand)?, SmallVec::new());
                 self.unlike_valkey_if(|| !arithmetic.is_like_valkey(old, *operand, new))?;
                 self.plan.dispute.raise_if(!Arithmetic::is_like_redis(old, *operand, new), Dispute::Redis);
+                // Valkey writes a whole result without a fraction.
+                if let Some(whole) = new.as_whole().filter(|_| self.origin == Origin::ValkeyClient) {
+                    (new, self.plan.is_valkeys_own) = (whole, true);
+                }
                 new.print(&mut text);
                 self.change(place, *value, Change::Replace(Bytes::Made(text)))?;
                 Outcome::Number(new)
@@ -351,9 +374,11 @@ impl<'w> Planner<'w, '_> {
             (start, stop) => start as usize..stop as usize + 1,
         };
         let from_start = |index: i64| if index < 0 { (index + len as i64).max(0) } else { index };
-        let kept = between(from_start(start), from_start(stop));
+        let mut kept = between(from_start(start), from_start(stop));
         // Valkey does not count from the end.
-        self.unlike_valkey_if(|| between(start, stop) != kept)?;
+        if self.follows_valkey_if(between(start, stop) != kept)? {
+            kept = between(start, stop);
+        }
         for ranks in [0..kept.start, kept.end..len].into_iter().filter(|ranks| !ranks.is_empty()) {
             self.change(&array.place, array.value, removal(ranks))?;
         }

@@ -18,7 +18,7 @@ mod fusion;
 mod layout;
 mod merge;
 
-pub(crate) use layout::{Hits, Layout, Property};
+pub(crate) use layout::{begin_pairs, has_maps, Hits, Layout, Property};
 
 use crate::error::Result;
 use crate::limits::{RESULT_BYTES, ROWS};
@@ -238,6 +238,7 @@ impl Answer {
         // A batch behind the last row counts nothing.
         let total = if std::mem::replace(&mut self.has_replied, true) && count == 0 { 0 } else { self.total };
         reply.append(self.request.layout.frame(
+            self.request.family,
             text,
             count,
             total,
@@ -313,7 +314,7 @@ impl Answer {
             }
             let before = self.text.len();
             if row.presence == Presence::Whole {
-                self.request.layout.write(&row, &mut self.text);
+                self.request.layout.write(self.request.family, &row, &mut self.text);
                 self.written += 1;
             }
             work += ROW_COST + 4 * row.values.len() + (self.text.len() - before) / (BYTES_A_UNIT / 2);

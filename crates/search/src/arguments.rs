@@ -4,6 +4,9 @@ use crate::error::{shown, Error, Result};
 use crate::limits::ARGUMENTS;
 use crate::value::parse_number;
 
+/// See [`Arguments::take_shard_option`].
+pub const SHARD_OPTIONS: [&str; 4] = ["ALLSHARDS", "SOMESHARDS", "CONSISTENT", "INCONSISTENT"];
+
 pub struct Arguments<'a> {
     all: Vec<&'a [u8]>,
     at: usize,
@@ -84,6 +87,11 @@ impl<'a> Arguments<'a> {
     /// Takes `AS name`, if that follows.
     pub fn alias(&mut self) -> Result<Option<&'a [u8]>> {
         self.take("AS").then(|| self.value("AS")).transpose()
+    }
+
+    /// Takes an option by which valkey-search may leave out shards, if one follows. Here every answer has all shards.
+    pub fn take_shard_option(&mut self) -> bool {
+        SHARD_OPTIONS.iter().any(|option| self.take(option))
     }
 
     /// Fails if an argument is left.

@@ -102,6 +102,14 @@ impl<'a> Root<'a> {
         Some(array)
     }
 
+    /// Returns whether the first value that a path selects is an array or an object.
+    pub fn has_container_at(self, path: &[u8]) -> bool {
+        let Root::Json(root) = self else { return false };
+        select(root, path)
+            .and_then(|found| found.first().copied())
+            .is_some_and(|it| it.is_array() || it.is_object())
+    }
+
     /// Passes the fields of a hash to `f`, or a whole document under the name `$`.
     pub fn for_each_field(self, as_array: bool, mut f: impl FnMut(&[u8], &[u8])) {
         match self {

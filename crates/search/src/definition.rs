@@ -1,9 +1,10 @@
-//! What FT.CREATE and FT.ALTER say.
+//! What FT.CREATE, FT.ALTER and FT.SYNUPDATE say.
 //!
 //! A definition is stored and replicated as arguments of FT.CREATE. Those that [`Definition::arguments`] returns name every
-//! setting, so they mean the same to a node with other defaults.
+//! setting, so they mean the same to a node with other defaults. Only those that older versions lack are left out at their defaults.
 
 mod field;
+mod synonyms;
 
 pub(crate) use field::{parse_epsilon, Field, Kind, EF_RUNTIME, EPSILON};
 
@@ -12,11 +13,21 @@ use crate::content::Root;
 use crate::error::{shown, Error, Result};
 use crate::limits::{DEFINITION_BYTES, FIELDS, PREFIXES, TEXT_FIELDS};
 use crate::pipeline::{Expression, Names};
-use crate::text::{self, Language, STOP_WORDS};
+use crate::text::{self, Language, Punctuation, STOP_WORDS};
 use crate::value::Value;
+use crate::Family;
+use resp::Reply;
+use std::sync::Arc;
+use synonyms::Synonyms;
 
-/// Options by which Redis saves memory and gives up features. They are kept, and have no effect.
+/// Options by which Redis saves memory and gives up features. They are kept, and only NOHL and NOOFFSETS have an effect: they forbid HIGHLIGHT.
 const FLAGS: [&str; 5] = ["MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"];
+
+/// Options of valkey-search that have the meaning of others, or of none. Redis and older versions refuse them.
+const VALKEY_SPELLINGS: [&str; 5] =
+    ["NOSTOPWORDS", "WITHOFFSETS", "NOSUFFIXTRIE", "MINSTEMSIZE", "PUNCTUATION"];
+/// As in Redis, a shorter word is its own stem by default.
+pub(crate) const MIN_STEM_SIZE: usize = 4;
 
 /// The type of the keys of an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +63,10 @@ pub struct Definition {
     pub(crate) flags: Vec<&'static str>,
     /// The stop words in order, unless they are the usual ones.
     pub(crate) stop_words: Option<Vec<Vec<u8>>>,
+    /// The bytes that a word of a document needs to be found by its stem.
+    pub(crate) min_stem_size: usize,
+    pub(crate) punctuation: Punctuation,
+    pub(crate) synonyms: Arc<Synonyms>,
     pub(crate) fields: Vec<Field>,
 }
 
@@ -85,8 +100,13 @@ impl Names for Properties {
 }
 
 impl Definition {
-    /// Parses the arguments of FT.CREATE.
+    /// Parses the arguments of FT.CREATE, as files and streams have them.
     pub fn parse<'a>(args: impl IntoIterator<Item = &'a [u8]>) -> Result<Definition> {
+        Definition::parse_for(Family::Redis, args)
+    }
+
+    /// Parses the arguments of a client's FT.CREATE, with the defaults of its family.
+    pub fn parse_for<'a>(family: Family, args: impl IntoIterator<Item = &'a [u8]>) -> Result<Definition> {
         let mut args = Arguments::new(args)?;
         DEFINITION_BYTES.check(args.rest().iter().map(|arg| arg.len()).sum())?;
         let mut definition = Definition {
@@ -102,6 +122,9 @@ impl Definition {
             payload_field: None,
             flags: Vec::new(),
             stop_words: None,
+            min_stem_size: MIN_STEM_SIZE,
+            punctuation: Punctuation::default(),
+            synonyms: Arc::default(),
             fields: Vec::new(),
         };
         while !args.take("SCHEMA") {
@@ -112,7 +135,7 @@ impl Definition {
             definition.prefixes.push(Vec::new());
         }
         PREFIXES.check(definition.prefixes.len())?;
-        definition.with_fields(args)
+        definition.with_fields(family, args)
     }
 
     fn read_option(&mut self, option: &[u8], args: &mut Arguments<'_>) -> Result<()> {
@@ -144,6 +167,13 @@ impl Definition {
                 words.dedup();
                 self.stop_words = Some(words);
             }
+            "NOSTOPWORDS" => self.stop_words = Some(Vec::new()),
+            "WITHOFFSETS" => self.flags.retain(|flag| *flag != "NOOFFSETS"),
+            "MINSTEMSIZE" => self.min_stem_size = args.count(&name)?,
+            "PUNCTUATION" => self.punctuation = args.parsed(&name, Punctuation::parse)?,
+            "SYNONYMS" => {
+                Arc::make_mut(&mut self.synonyms).add(args.value(&name)?, args.list(&name)?.rest())?
+            }
             "TEMPORARY" | "INDEXALL" | "ASYNC" => return Err(Error::unsupported(name)),
             _ if FLAGS.contains(&name.as_str()) => {
                 self.flags =
@@ -154,13 +184,13 @@ impl Definition {
         Ok(())
     }
 
-    fn with_fields(mut self, mut args: Arguments<'_>) -> Result<Definition> {
+    fn with_fields(mut self, family: Family, mut args: Arguments<'_>) -> Result<Definition> {
         if args.rest().is_empty() {
             return Err(Error::new("Fields arguments are missing"));
         }
         while !args.rest().is_empty() {
             let text_fields = self.text_fields().count();
-            let field = Field::parse(&mut args, self.source, text_fields)?;
+            let field = Field::parse(&mut args, self.source, family, text_fields)?;
             if self.field(&field.name).is_some() {
                 return Err(Error::new(format_args!("Duplicate field in schema - {}", shown(&field.name))));
             }
@@ -168,7 +198,11 @@ impl Definition {
             FIELDS.check(self.fields.len())?;
         }
         TEXT_FIELDS.check(self.text_fields().count())?;
-        // What is stored has to be accepted again.
+        self.within_limits()
+    }
+
+    /// Fails unless what is stored would be accepted again.
+    fn within_limits(self) -> Result<Definition> {
         let stored = self.arguments();
         DEFINITION_BYTES.check(stored.iter().map(Vec::len).sum())?;
         crate::limits::ARGUMENTS.check(stored.len())?;
@@ -176,7 +210,11 @@ impl Definition {
     }
 
     /// Returns the definition after FT.ALTER with these arguments.
-    pub fn altered<'a>(&self, args: impl IntoIterator<Item = &'a [u8]>) -> Result<Definition> {
+    pub fn altered<'a>(
+        &self,
+        family: Family,
+        args: impl IntoIterator<Item = &'a [u8]>,
+    ) -> Result<Definition> {
         let mut args = Arguments::new(args)?;
         DEFINITION_BYTES.check(args.rest().iter().map(|arg| arg.len()).sum())?;
         args.value("FT.ALTER")?;
@@ -186,7 +224,41 @@ impl Definition {
         if !(args.take("SCHEMA") && args.take("ADD")) {
             return Err(Error::new("ALTER must be followed by SCHEMA ADD"));
         }
-        self.clone().with_fields(args)
+        self.clone().with_fields(family, args)
+    }
+
+    /// Returns the definition after FT.SYNUPDATE with these arguments.
+    pub fn with_synonyms<'a>(&self, args: impl IntoIterator<Item = &'a [u8]>) -> Result<Definition> {
+        let mut args = Arguments::new(args)?;
+        DEFINITION_BYTES.check(args.rest().iter().map(|arg| arg.len()).sum())?;
+        args.value("FT.SYNUPDATE")?;
+        let (group, mut updated) = (args.value("FT.SYNUPDATE")?, self.clone());
+        // Nothing is scanned in any case.
+        args.take("SKIPINITIALSCAN");
+        Arc::make_mut(&mut updated.synonyms).add(group, args.rest())?;
+        updated.within_limits()
+    }
+
+    /// Writes the reply of FT.SYNDUMP.
+    pub fn write_synonyms(&self, reply: &mut Reply) {
+        self.synonyms.write(reply);
+    }
+
+    /// Returns whether an index of one definition also serves the other, since they differ in synonyms at most.
+    pub fn indexes_like(&self, other: &Definition) -> bool {
+        *other == Definition { synonyms: Arc::clone(&other.synonyms), ..self.clone() }
+    }
+
+    /// Returns whether every node takes these arguments of FT.CREATE for this definition. If not, it needs [`Definition::arguments`].
+    pub fn is_spelled_by(&self, args: &[Vec<u8>]) -> bool {
+        let is_new =
+            |word: &[u8]| VALKEY_SPELLINGS.iter().any(|new| word.eq_ignore_ascii_case(new.as_bytes()));
+        let is_unsplit = |two: &[Vec<u8>]| two[0].eq_ignore_ascii_case(b"SEPARATOR") && two[1].is_empty();
+        let sortable = args.iter().filter(|arg| arg.eq_ignore_ascii_case(b"SORTABLE")).count();
+        !args.iter().any(|arg| is_new(arg))
+            && sortable == self.fields.iter().filter(|field| field.flags().contains(&"SORTABLE")).count()
+            && !args.windows(2).any(is_unsplit)
+            && Definition::parse(args.iter().map(Vec::as_slice)).is_ok_and(|parsed| parsed == *self)
     }
 
     /// Returns whether this is an `earlier` definition with further fields, so that an index of that one only has to gain them.
@@ -197,7 +269,8 @@ impl Definition {
             field.name != field.path
                 && self.filter.as_ref().is_some_and(|it| it.properties.0.contains(&field.name))
         };
-        !added.iter().any(is_filtered) && *earlier == Definition { fields: kept.to_vec(), ..self.clone() }
+        !added.iter().any(is_filtered)
+            && Definition { fields: kept.to_vec(), ..self.clone() }.indexes_like(earlier)
     }
 
     /// Returns the arguments by which nodes compare definitions. They lack EPSILON, which older versions do not keep.
@@ -232,10 +305,16 @@ impl Definition {
             ("SCORE", Some(self.score.to_string().into())),
             ("SCORE_FIELD", self.score_field.clone()),
             ("PAYLOAD_FIELD", self.payload_field.clone()),
+            (
+                "MINSTEMSIZE",
+                (self.min_stem_size != MIN_STEM_SIZE).then(|| self.min_stem_size.to_string().into()),
+            ),
+            ("PUNCTUATION", (self.punctuation != Punctuation::default()).then(|| self.punctuation.signs())),
         ];
         out.extend(options.into_iter().filter_map(|(option, value)| Some([option.into(), value?])).flatten());
         out.extend(self.flags.iter().map(|&flag| flag.into()));
         out.extend(self.skips_initial_scan.then(|| "SKIPINITIALSCAN".into()));
+        self.synonyms.write_arguments(&mut out);
         out.push("SCHEMA".into());
         self.fields.iter().for_each(|field| field.write_arguments(&mut out));
         out
@@ -285,6 +364,11 @@ impl Definition {
 
     pub(crate) fn text_fields(&self) -> impl Iterator<Item = &Field> {
         self.fields.iter().filter(|field| matches!(field.kind, Kind::Text { .. }))
+    }
+
+    /// Returns how the texts of this index are split in a language.
+    pub(crate) fn splitter(&self, language: Language) -> text::Splitter {
+        text::Splitter { language, punctuation: self.punctuation }
     }
 
     pub(crate) fn is_stop_word(&self, word: &[u8]) -> bool {

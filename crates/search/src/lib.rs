@@ -39,10 +39,20 @@ pub use content::{Content, Documents};
 pub use definition::{Definition, Source};
 pub use error::Error;
 pub use index::Index;
-pub use info::{write_info, Figures};
+pub use info::{write_info, CursorCounts, Figures, InfoOptions, Status};
 pub use part::{Part, Round, Window};
 pub use request::{CursorOptions, Hybrid, Request};
 pub use run::{Corpus, Run, Statistics};
+
+/// The server whose clients a reply is for. It decides their form and the defaults of a command, and never what a stored definition means.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Family {
+    /// Redis, which answers with maps and sets in RESP3.
+    #[default]
+    Redis,
+    /// valkey-search, which answers with arrays in both protocols.
+    Valkey,
+}
 
 /// So many bytes are copied for one unit of work.
 const BYTES_A_UNIT: usize = 128;

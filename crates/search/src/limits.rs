@@ -26,6 +26,7 @@ pub const FIELDS: Limit = Limit { most: 1000, what: "fields" };
 pub const TEXT_FIELDS: Limit = Limit { most: 128, what: "TEXT fields" };
 /// Every changed key is compared with each.
 pub const PREFIXES: Limit = Limit { most: 1000, what: "prefixes" };
+pub const GROUP_NAME_BYTES: Limit = Limit { most: 256, what: "bytes in the name of a group of synonyms" };
 /// A document is indexed in one go.
 pub const DOCUMENT_VALUES: Limit = Limit { most: 1_000_000, what: "words, tags and numbers in a document" };
 /// Numbers of documents and of terms have 32 bits.
@@ -41,6 +42,10 @@ pub const NESTING: Limit = Limit { most: 128, what: "levels of nesting" };
 pub const PATTERNS: Limit = Limit { most: 256, what: "prefixes, wildcards and fuzzy terms in a query" };
 /// A comparison costs the product of the lengths.
 pub const PATTERN_BYTES: Limit = Limit { most: 256, what: "bytes in a wildcard or a fuzzy term" };
+
+/// Each may be repeated for every word of a text.
+pub const MARKUP_BYTES: Limit =
+    Limit { most: 1024, what: "bytes in a tag of HIGHLIGHT or a separator of SUMMARIZE" };
 
 pub const STAGES: Limit = Limit { most: 128, what: "steps in a pipeline" };
 pub const COLUMNS: Limit = Limit { most: 1000, what: "properties" };

@@ -10,7 +10,7 @@ mod similarity;
 mod terms;
 
 pub use clauses::{circle, range};
-pub use grammar::{parse, Settings};
+pub use grammar::{parse, Expansion, Settings};
 
 use crate::text::Pattern;
 use datatypes::geo::Search;
@@ -117,6 +117,20 @@ impl Query {
     pub fn restrict(&mut self, node: Node) {
         let children = vec![self.add(node), self.root];
         self.root = self.add(Node::And(children, Proximity::default()));
+    }
+
+    /// Returns the clauses for words that a document may have in order to match: those outside of negations.
+    pub fn wanted_words(&self) -> Vec<Id> {
+        let (mut open, mut words) = (vec![self.root], Vec::new());
+        while let Some(id) = open.pop() {
+            match &self.nodes[id] {
+                Node::And(children, _) | Node::Or(children) => open.extend(children),
+                Node::Optional(child) | Node::Weighted(child, _) => open.push(*child),
+                Node::Word { .. } | Node::Words { .. } => words.push(id),
+                _ => {}
+            }
+        }
+        words
     }
 
     pub fn has_text(&self) -> bool {

@@ -10,18 +10,21 @@
 mod aggregate;
 mod columns;
 mod hybrid;
+mod markup;
 mod options;
 mod reducers;
 mod search;
 
 pub use hybrid::Hybrid;
 pub(crate) use hybrid::{HybridScore, Method, Search};
+pub(crate) use markup::{Markup, Summary, Tags};
 
 use crate::answer::Layout;
 use crate::definition::Definition;
 use crate::pipeline::{Grouping, SortKey, Stage};
 use crate::query::Query;
 use crate::run::Scorer;
+use crate::Family;
 use std::sync::Arc;
 
 /// What WITHCURSOR says.
@@ -47,6 +50,7 @@ pub struct Request {
     pub(crate) stages: Vec<Stage>,
     pub(crate) plan: Plan,
     pub(crate) layout: Arc<Layout>,
+    pub(crate) family: Family,
 }
 
 /// Where a value comes from.
@@ -75,6 +79,7 @@ pub(crate) struct Returned {
     pub all: bool,
     /// Dialect 3: a path gives a JSON array of all that it selects.
     pub as_arrays: bool,
+    pub markup: Markup,
 }
 
 /// Which stages each index runs.
@@ -104,6 +109,11 @@ pub(crate) enum Deferred {
 }
 
 impl Request {
+    /// Returns the request whose reply has the form of this family.
+    pub fn answered_like(self, family: Family) -> Request {
+        Request { family, ..self }
+    }
+
     /// Returns TIMEOUT, where 0 means none. The caller has the clock, and ends a run that takes too long.
     pub fn timeout_ms(&self) -> Option<u64> {
         self.timeout_ms

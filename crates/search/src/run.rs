@@ -12,6 +12,7 @@
 //! 6. The best rows of the finished indexes bound the search in the next one: a document that ranks behind them is only counted.
 
 mod candidates;
+mod excerpt;
 mod leaves;
 mod load;
 mod matcher;
@@ -208,7 +209,7 @@ impl Run {
         self.progress.take_if(|progress| !Arc::ptr_eq(&progress.identity, &index.identity));
         if self.progress.is_none() {
             if !Arc::ptr_eq(&request.definition, index.definition())
-                && request.definition != *index.definition()
+                && !request.definition.indexes_like(index.definition())
             {
                 return Err(Error::new("The index was changed during the query"));
             }

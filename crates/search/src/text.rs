@@ -1,14 +1,17 @@
 //! How text becomes words and tags. Documents and queries go through the same functions.
 //!
 //! White space and punctuation separate words, except for `_` and a character behind a backslash. Chinese has no spaces, so there
-//! each ideograph is a word, and a query for several is a phrase.
+//! each ideograph is a word, and a query for several is a phrase. An index may choose other [`Punctuation`].
 
 mod language;
 mod pattern;
+mod punctuation;
 
 pub use language::Language;
 pub use pattern::Pattern;
+pub use punctuation::Punctuation;
 
+use std::ops::Range;
 use unicode_properties::{GeneralCategoryGroup, UnicodeGeneralCategory};
 
 /// The stop words of an index that names none, in order.
@@ -53,10 +56,10 @@ pub fn escape(mut name: &[u8]) -> Vec<u8> {
 }
 
 /// Appends the word at the beginning of a text, without the backslashes. Returns how many bytes of the text it took.
-pub fn take_word(text: &[u8], word: &mut Vec<u8>) -> usize {
+pub fn take_word(text: &[u8], punctuation: Punctuation, word: &mut Vec<u8>) -> usize {
     let (mut at, mut copied) = (0, 0);
     while at < text.len() {
-        match classify(&text[at..]) {
+        match punctuation.classify(&text[at..]) {
             (length, true) => at += length,
             _ if text[at] == b'\\' && text.get(at + 1).is_some_and(|&next| can_be_escaped(next)) => {
                 word.extend_from_slice(&text[copied..at]);
@@ -70,17 +73,48 @@ pub fn take_word(text: &[u8], word: &mut Vec<u8>) -> usize {
     at
 }
 
-/// Passes the words of a text to `f`, in lower case.
-pub fn for_each_word(mut text: &[u8], language: Language, mut f: impl FnMut(&[u8])) {
-    let mut word = Vec::new();
-    while !text.is_empty() {
-        word.clear();
-        match take_word(text, &mut word) {
-            0 => text = &text[classify(text).0..],
-            length => {
-                text = &text[length..];
-                lower(&mut word);
-                split_ideographs(&word, language, &mut f);
+/// The rules by which a text is split into words.
+#[derive(Clone, Copy)]
+pub struct Splitter {
+    pub language: Language,
+    pub punctuation: Punctuation,
+}
+
+impl Splitter {
+    /// Passes the words of a text to `f`, in lower case.
+    pub fn for_each_word(self, text: &[u8], mut f: impl FnMut(&[u8])) {
+        self.for_each_run(text, |_, word| split_ideographs(word, self.language, &mut f));
+    }
+
+    /// Does the same, and also tells which bytes of the text each word has.
+    pub fn for_each_span(self, text: &[u8], mut f: impl FnMut(Range<usize>, &[u8])) {
+        self.for_each_run(text, |span, word| {
+            if self.language != Language::CHINESE {
+                return f(span, word);
+            }
+            let (mut at, mut piece) = (span.start, Vec::new());
+            split_ideographs(&text[span], self.language, &mut |raw| {
+                piece.clear();
+                take_word(raw, self.punctuation, &mut piece);
+                lower(&mut piece);
+                f(at..at + raw.len(), &piece);
+                at += raw.len();
+            });
+        });
+    }
+
+    /// Passes what stands between separators to `f`: its place, and its text in lower case.
+    fn for_each_run(self, text: &[u8], mut f: impl FnMut(Range<usize>, &[u8])) {
+        let (mut word, mut at) = (Vec::new(), 0);
+        while at < text.len() {
+            word.clear();
+            match take_word(&text[at..], self.punctuation, &mut word) {
+                0 => at += classify(&text[at..]).0,
+                length => {
+                    lower(&mut word);
+                    f(at..at + length, &word);
+                    at += length;
+                }
             }
         }
     }
@@ -136,9 +170,8 @@ mod tests {
 
     fn words(text: &str, language: Language) -> String {
         let mut words = Vec::new();
-        for_each_word(text.as_bytes(), language, |word| {
-            words.push(String::from_utf8_lossy(word).into_owned())
-        });
+        Splitter { language, punctuation: Punctuation::default() }
+            .for_each_word(text.as_bytes(), |word| words.push(String::from_utf8_lossy(word).into_owned()));
         words.join("|")
     }
 

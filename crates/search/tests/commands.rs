@@ -2,9 +2,9 @@
 
 use crate::support::{bytes_of, show, slices, split, Node, Stored};
 use resp::{Protocol, Reply};
-use search::{Definition, Figures, Part};
+use search::{Definition, Family, Figures, InfoOptions, Part, Status};
 
-fn node(definition: &str, documents: &[&str]) -> Node {
+pub fn node(definition: &str, documents: &[&str]) -> Node {
     let mut node = Node::new(&split(definition), 2).unwrap();
     for document in documents {
         let (key, rest) = document.split_once(' ').unwrap();
@@ -18,7 +18,7 @@ fn node(definition: &str, documents: &[&str]) -> Node {
     node
 }
 
-fn shop() -> Node {
+pub fn shop() -> Node {
     let schema = "i SCHEMA title TEXT WEIGHT 2 SORTABLE body TEXT INDEXEMPTY tags TAG INDEXMISSING INDEXEMPTY code TAG CASESENSITIVE \
         price NUMERIC place GEO v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2 secret NUMERIC NOINDEX";
     let documents = [
@@ -36,7 +36,7 @@ fn reply(node: &mut Node, line: &str) -> String {
 }
 
 #[track_caller]
-fn check(node: &mut Node, line: &str, expected: &str) {
+pub fn check(node: &mut Node, line: &str, expected: &str) {
     let reply = reply(node, line);
     let is_that_error = expected.starts_with("ERR") && reply.starts_with(expected);
     assert!(reply == expected || is_that_error, "{line}\n    gives {reply}\n      not {expected}");
@@ -44,7 +44,7 @@ fn check(node: &mut Node, line: &str, expected: &str) {
 
 /// Checks which keys each query finds.
 #[track_caller]
-fn finds(node: &mut Node, options: &str, cases: &[(&str, &str)]) {
+pub fn finds(node: &mut Node, options: &str, cases: &[(&str, &str)]) {
     for (query, expected) in cases {
         let mut command = split(&format!("FT.SEARCH i query NOCONTENT SCORER DOCSCORE {options}"));
         command[2] = query.as_bytes().to_vec();
@@ -214,7 +214,7 @@ fn hits() {
         "[2 c [d 4] b [d 1]]",
     );
     check(node, "FT.SEARCH i * SORTBY nothing", "ERR Property `nothing` not loaded nor in schema");
-    check(node, "FT.SEARCH i * HIGHLIGHT", "ERR HIGHLIGHT is not supported");
+    check(node, "FT.SEARCH i * EXPLAINSCORE", "ERR EXPLAINSCORE is not supported");
     let mut answer = node
         .run_in(Protocol::Resp3, &split("FT.SEARCH i @code:{ab} WITHSCORES RETURN 1 price"), 1, &mut |_| {})
         .unwrap();
@@ -305,7 +305,7 @@ fn definitions_are_refused_by_name() {
         assert!(Definition::parse(slices(&split(line))).unwrap_err().text().starts_with(error), "{line}");
     }
     let definition = Definition::parse(slices(&split("i SCHEMA t TEXT"))).unwrap();
-    let altered = definition.altered(slices(&split("i SCHEMA ADD nostem TAG"))).unwrap();
+    let altered = definition.altered(Family::Redis, slices(&split("i SCHEMA ADD nostem TAG"))).unwrap();
     assert_eq!(Definition::parse(slices(&altered.arguments())), Ok(altered));
 }
 
@@ -316,7 +316,8 @@ fn info_has_the_schema_and_the_failures() {
     figures.encode(&mut bytes);
     let info = |protocol| {
         let mut reply = Reply::new(protocol);
-        search::write_info(&node.definition, &Figures::decode(&bytes).unwrap(), None, &mut reply);
+        let status = Status { figures: Figures::decode(&bytes).unwrap(), ..Status::default() };
+        search::write_info(&node.definition, &status, InfoOptions::default(), Family::Redis, &mut reply);
         show(&reply.to_vec())
     };
     for part in [

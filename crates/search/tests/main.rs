@@ -10,3 +10,4 @@ mod mutated;
 mod recorded;
 mod rounds;
 mod support;
+mod words;

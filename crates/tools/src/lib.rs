@@ -35,4 +35,5 @@ pub mod rebalance;
 pub mod restore;
 mod snapshot;
 pub mod status;
+mod tags;
 pub mod transport;

@@ -20,6 +20,7 @@ mod compare;
 mod copy;
 mod definitions;
 mod ending;
+mod family;
 mod fault;
 mod follower;
 mod indexes;

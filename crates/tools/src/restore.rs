@@ -166,6 +166,12 @@ impl Functions {
             client.try_call(&[b"FT.ALIASDEL", command[1]])?;
             client.try_call(&[b"FT.DROPINDEX", command[1]])?;
         }
+        let is_like_valkey =
+            |info: &str| info.contains("ringslot_version:") && info.contains("server_name:valkey");
+        if matches!(client.try_call(&["INFO", "server"])?, Response::Text(info) if is_like_valkey(&String::from_utf8_lossy(&info)))
+        {
+            command = crate::tags::with_explicit_separators(&command);
+        }
         match client.try_call(&command)? {
             Response::Error(error) if self.existing == Existing::Kept && error.contains("already exists") => {
             }

@@ -313,3 +313,23 @@ fn nodes_ask_each_other_by_tls_and_with_the_rights_of_masteruser() {
         assert!(refusal(&a, "FT.SEARCH books *").contains("NOPERM"), "{rules}");
     }
 }
+
+#[test]
+fn synonyms_and_the_dialect_of_the_asked_node_hold_on_all_shards() {
+    let [a, b] = two_shards(&node());
+    crate::commands::like_valkey::announce_valkey(&mut a.client());
+    call(&mut a.client(), CREATE).ok();
+    add_books(&[&a, &b], 100);
+    let found = |server: &Server| {
+        call(&mut server.client(), "FT.SEARCH books @shelf:{$s} PARAMS 2 s s3 LIMIT 0 0").items()[0].integer()
+    };
+    assert_eq!([found(&a), found(&b)], [10, 0]);
+
+    call(&mut b.client(), "FT.SYNUPDATE books dark night dusk").ok();
+    for server in [&a, &b] {
+        let hits = call(&mut server.client(), "FT.SEARCH books dusk LIMIT 0 50 RETURN 1 title HIGHLIGHT");
+        let marked =
+            hits.items()[1..].chunks(2).filter(|hit| hit[1].items()[1].text().starts_with("<b>night</b>,"));
+        assert_eq!((hits.items()[0].integer(), marked.count()), (20, 20));
+    }
+}

@@ -7,6 +7,7 @@ mod events;
 mod fields;
 mod further_types;
 mod keyspace;
+pub mod like_valkey;
 mod newer_commands;
 mod newer_streams;
 mod not_built;

@@ -62,11 +62,13 @@ fn indexes_and_aliases_are_in_files_and_on_replicas() {
         call(&mut copy, "FT.CREATE stale SCHEMA a TAG").ok();
         call(&mut client, CREATE).ok();
         call(&mut client, "FT.ALIASADD shop books").ok();
+        call(&mut client, "FT.SYNUPDATE shop dark night dusk").ok();
         add_books(&mut client, 0..200);
         follow(&mut copy, primary.port());
         wait_in_sync(&mut client, &mut copy);
         for line in [
             "FT.ALTER books SCHEMA ADD language TAG",
+            "FT.SYNUPDATE shop dark SKIPINITIALSCAN Gloom",
             "HSET book:1 language nl",
             r#"JSON.SET note:1 $ {"tags":["a","b"]}"#,
             "FT.CREATE notes ON JSON PREFIX 1 note: SCHEMA $.tags[*] AS tags TAG",
@@ -83,6 +85,8 @@ fn indexes_and_aliases_are_in_files_and_on_replicas() {
             let totals = [("shop", "*"), ("shop", "@language:{nl}"), ("notes", "@tags:{b}")]
                 .map(|(index, query)| total(client, index, query));
             assert_eq!((totals, call(client, "DBSIZE").integer()), ([189, 1, 1], 190), "{format}");
+            assert_eq!(["night", "dusk", "gloom"].map(|word| total(client, "books", word)), [38; 3]);
+            assert_eq!(call(client, "FT.SYNDUMP shop").items().len(), 6);
         };
         wait_in_sync(&mut client, &mut copy);
         check(&mut client);
@@ -126,6 +130,8 @@ fn a_user_needs_every_key_that_an_index_may_have() {
             "FT.INFO books",
             "FT.ALIASUPDATE shop books",
             "FT.ALIASLIST books",
+            "FT.SYNUPDATE shop light glass",
+            "FT.SYNDUMP shop",
             script,
         ] {
             assert_eq!(call(&mut client, line).is_error(), !reads, "{rules}: {line}");
@@ -343,4 +349,23 @@ fn an_index_counts_for_maxmemory_and_loses_evicted_keys() {
     let keys = call(&mut client, "DBSIZE").integer();
     assert!((3_000..30_000).contains(&keys), "{keys} keys are left");
     assert_eq!(total(&mut client, "books", "*"), keys);
+}
+
+#[test]
+fn info_has_the_places_that_node_redis_4_reads_and_cursors_have_small_ids() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client();
+    call(&mut client, &CREATE.replace("SCHEMA", "STOPWORDS 1 long SCHEMA")).ok();
+    add_books(&mut client, 0..5);
+    let open = |_| call(&mut client, "FT.AGGREGATE books * WITHCURSOR COUNT 1").items()[1].integer();
+    let ids: std::collections::BTreeSet<i64> = (0..40).map(open).collect();
+    assert!(ids.len() == 40 && ids.iter().all(|id| (1..1 << 31).contains(id)), "{ids:?}");
+
+    let info = call(&mut client, "FT.INFO books");
+    let names = [8, 20, 30, 38, 40, 42, 44, 46, 48].map(|at| info.items()[at].text()).join(" ");
+    let expected =
+        "num_docs total_inverted_index_blocks records_per_doc_avg hash_indexing_failures indexing \
+        percent_indexed gc_stats cursor_stats stopwords_list";
+    assert_eq!(names, expected);
+    assert_eq!((info.items()[45].items().len(), info.items()[47].items()[7].integer()), (14, 40));
 }

@@ -8,6 +8,7 @@
 //! 1. With a path that begins with `$`, a reply has an element for each match, which is null for a value of the wrong type.
 //! 2. With an old path, a read answers for the first match, and a write for the last one that it has changed.
 //! 3. No row has a cost: a path of a few bytes may need all the work that the limits allow.
+//! 4. A node that announces Valkey gives its clients the replies and the effects of valkey-json. What it logs has one meaning everywhere.
 
 mod change;
 mod get;
@@ -24,8 +25,9 @@ use crate::framework::words::is;
 use crate::framework::Exec;
 use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use change::undo;
+use config::Announcement;
 use datatypes::extension::ExtensionRef;
-use json::{Budget, Json, Origin};
+use json::{Budget, Json, Origin, Path};
 use keyspace::Key;
 use replication::Product;
 use resp::{parse_integer, Args};
@@ -90,6 +92,8 @@ pub(crate) const TABLE: &[Command] = &[
 ];
 
 const DEBUG: &[Command] = &[
+    reading("json.debug|depth", inspect::debug_depth).arity(3).keys(&[at(2, &[RO, ACCESS])]),
+    reading("json.debug|fields", inspect::debug_fields).arity(-3).keys(&[at(2, &[RO, ACCESS])]),
     Command::running("json.debug|help", Run::Here(inspect::debug_help))
         .arity(2)
         .flags(&[Flags::LOADING, Flags::STALE])
@@ -117,9 +121,23 @@ fn budget(is_copy: bool) -> Budget {
     }
 }
 
+fn origin_of_clients(announced: Announcement) -> Origin {
+    announced.valkey_version().map_or(Origin::Ringslot, |_| Origin::ValkeyClient)
+}
+
+/// Returns whether rule 4 holds for this command.
+fn is_for_valkey(cx: &Exec<'_>) -> bool {
+    origin(cx) == Origin::ValkeyClient
+}
+
+fn parse_path<'p>(cx: &Exec<'_>, text: &'p [u8]) -> Result<Path<'p>, json::Error> {
+    Path::parse_from(text, origin(cx))
+}
+
 fn origin(cx: &Exec<'_>) -> Origin {
     match cx.session.stream.as_ref().map(|stream| stream.product) {
-        None | Some(Product::Ringslot) => Origin::Ringslot,
+        None => origin_of_clients(cx.config.announce_server()),
+        Some(Product::Ringslot) => Origin::Ringslot,
         Some(Product::RedisBefore8) => Origin::RedisStack,
         Some(Product::Redis) => Origin::Redis,
         Some(Product::Valkey) => Origin::Valkey,

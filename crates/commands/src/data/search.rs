@@ -17,6 +17,7 @@ use crate::state::search::Defined;
 use crate::state::Session;
 use config::Config;
 use resp::Args;
+use search::Family;
 
 type Outcome<T = ()> = Result<T, CommandError>;
 
@@ -41,11 +42,13 @@ pub(crate) const TABLE: &[Command] = &[
     defining("ft.aliasadd", 3, define::ALIAS),
     defining("ft.aliasupdate", 3, define::ALIAS),
     defining("ft.aliasdel", 2, define::UNALIAS),
+    defining("ft.synupdate", -4, define::SYNONYMS).flags(&[Flags::DENYOOM]),
+    reading("ft.syndump", 2, Run::Here(ask::list_synonyms)),
     reading("ft.aliaslist", 2, Run::Here(ask::list_aliases)),
     reading("ft.search", -3, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft.aggregate", -3, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft.hybrid", -7, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
-    reading("ft.info", 2, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
+    reading("ft.info", -2, Run::EveryCore(ask::AT_ONCE)).asking(ask::query),
     reading("ft._list", 1, Run::Here(ask::list)),
     of_nodes("ft._part", Flags::READONLY),
     of_nodes("ft._purge", Flags::WRITE),
@@ -58,11 +61,22 @@ pub(crate) const TABLE: &[Command] = &[
     ),
 ];
 
+/// Returns the family whose replies clients get.
+fn family(config: &Config) -> Family {
+    config.announce_server().valkey_version().map_or(Family::Redis, |_| Family::Valkey)
+}
+
+fn unknown_index(config: &Config, name: &[u8]) -> CommandError {
+    CommandError::unknown_index(family(config), name)
+}
+
 /// Returns the index that the argument names, if the user may read its keys.
 fn index_of(cx: &Exec<'_>, args: Args<'_>, at: usize) -> Outcome<Defined> {
     let catalog = cx.facts.node.definitions.catalog();
-    let index =
-        catalog.find(args.get(at)).filter(|_| cx.session.db == 0).ok_or_else(CommandError::unknown_index)?;
+    let index = catalog
+        .find(args.get(at))
+        .filter(|_| cx.session.db == 0)
+        .ok_or_else(|| unknown_index(cx.config, args.get(at)))?;
     permit(cx, args, index.definition.prefixes(), false).map(|()| index.clone())
 }
 

@@ -1,6 +1,13 @@
 //! The errors of the commands on indexes. Those of definitions and queries are in the crate `search`.
 
-use super::{fixed, CommandError};
+use super::{first_bytes, fixed, CommandError};
+use search::Family;
+
+/// Returns an error with the beginning of a name, as one line.
+fn about_index(before: &str, name: &[u8], behind: &str) -> CommandError {
+    let name = String::from_utf8_lossy(first_bytes(name, 256)).replace(char::is_control, " ");
+    CommandError::Bytes(format!("{before}{name}{behind}").into())
+}
 
 impl From<search::Error> for CommandError {
     fn from(error: search::Error) -> CommandError {
@@ -9,14 +16,20 @@ impl From<search::Error> for CommandError {
 }
 
 impl CommandError {
-    /// There is no index of this name. Libraries look for these words.
-    pub fn unknown_index() -> CommandError {
-        fixed("Unknown index name")
+    /// There is no index of this name. The libraries of each family look for its words.
+    pub fn unknown_index(family: Family, name: &[u8]) -> CommandError {
+        match family {
+            Family::Redis => fixed("Unknown index name"),
+            Family::Valkey => about_index("Index with name '", name, "' not found in database 0"),
+        }
     }
 
     /// FT.CREATE with the name of an index, or of an alias.
-    pub fn index_exists() -> CommandError {
-        fixed("Index already exists")
+    pub fn index_exists(family: Family, name: &[u8]) -> CommandError {
+        match family {
+            Family::Redis => fixed("Index already exists"),
+            Family::Valkey => about_index("Index ", name, " in database 0 already exists."),
+        }
     }
 
     /// FT.ALIASADD with the name of an alias, or an alias with that of an index.

@@ -47,6 +47,8 @@ pub struct Call<'a> {
     pub now_ms: u64,
     /// Whether it comes from a primary or the AOF.
     pub is_copy: bool,
+    /// The server that the node announces, by which some writes of clients differ.
+    pub announced: config::Announcement,
     /// The limits under which it runs.
     pub limits: &'a TypeLimits,
 }

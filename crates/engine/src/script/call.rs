@@ -83,7 +83,13 @@ impl Engine {
         }
         if let Some(undo) = running.undo.as_mut().filter(|_| may_change(row)) {
             let (now_ms, is_copy) = (self.now.unix_ms(), running.session.stream.is_some());
-            let call = Call { args, now_ms, is_copy, limits: &self.settings.types };
+            let call = Call {
+                args,
+                now_ms,
+                is_copy,
+                announced: self.config.announce_server(),
+                limits: &self.settings.types,
+            };
             let kept = match has_further {
                 true => Err(Why::OtherKeys),
                 false => undo.keep(&mut self.keyspace, running.session.db, row, &call),

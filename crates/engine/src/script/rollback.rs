@@ -120,6 +120,7 @@ impl Engine {
             args,
             now_ms: self.now.unix_ms(),
             is_copy: session.stream.is_some(),
+            announced: self.config.announce_server(),
             limits: &self.settings.types,
         };
         undo.filter(|_| {

@@ -15,7 +15,8 @@ impl Path<'_> {
                 None => return false,
             }
         }
-        self.projection.is_none()
+        let implies_dot = !self.is_legacy && !matches!(self.text, [_] | [_, b'.' | b'[', ..]);
+        self.projection.is_none() && !implies_dot
     }
 
     /// Returns whether the path names one place, which is the same for RedisJSON in every document.

@@ -22,13 +22,18 @@ impl<'p> Scanner<'p> {
         Scanner { text, at: 0, nesting: 0 }
     }
 
-    /// Parses the whole text.
-    pub fn path(mut self) -> Result<Path<'p>, Error> {
+    /// Parses the whole text. With `implies_dot`, `$a` is `$.a` and no old path.
+    pub fn path(mut self, implies_dot: bool) -> Result<Path<'p>, Error> {
         let first = self.word();
         let is_legacy = !(matches!(first, b"$" | b"-$" | b"+$") || matches!(self.peek(), Some(b'(' | b' ')));
         let mut path = Path { text: self.text, is_legacy, segments: Segments::new(), projection: None };
         if is_legacy && !first.is_empty() {
-            path.segments.push(Segment { descends: false, selector: Selector::Name(first.into()) });
+            let behind_root = first.strip_prefix(b"$").filter(|_| implies_dot);
+            path.is_legacy = behind_root.is_none();
+            path.segments.push(Segment {
+                descends: false,
+                selector: Selector::Name(behind_root.unwrap_or(first).into()),
+            });
         } else if is_legacy && self.eat("*") {
             path.segments.push(Segment { descends: false, selector: Selector::Wildcard });
         }
@@ -61,6 +66,8 @@ impl<'p> Scanner<'p> {
         let has_dot = descends || self.eat(".");
         let selector = if self.eat("[") {
             Some(self.brackets()?)
+        } else if descends && self.peek().is_none() {
+            Some(Selector::Container)
         } else if !has_dot {
             None
         } else if self.eat("*") {

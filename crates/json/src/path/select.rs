@@ -145,6 +145,11 @@ impl<'a, 'b> Search<'a, 'b> {
                     next.push(from, rank, member, self.budget)?;
                 }
             }
+            Selector::Container if value.is_container() => {
+                self.budget.list(next.list.len())?;
+                next.list.push(from);
+            }
+            Selector::Container => {}
             Selector::Wildcard => {
                 for (rank, child) in value.children().enumerate() {
                     next.push(from, rank, child.value, self.budget)?;

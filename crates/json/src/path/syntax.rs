@@ -26,6 +26,8 @@ pub enum Selector<'p> {
     Name(Cow<'p, [u8]>),
     Index(i64),
     Wildcard,
+    /// The value itself, if it is an array or an object. It stands behind a `..` that ends a path, as in valkey-json.
+    Container,
     Slice {
         start: Option<i64>,
         end: Option<i64>,

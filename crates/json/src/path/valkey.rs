@@ -12,6 +12,7 @@ pub fn check(segments: &[Segment<'_>], root: Json<'_>, budget: &mut Budget) -> R
         let before = &segments[..index];
         let is_same = match &segment.selector {
             Selector::Name(_) | Selector::Index(_) | Selector::Wildcard => true,
+            Selector::Container => false,
             Selector::Slice { step, .. } => *step > 0,
             Selector::Union(all) => {
                 // A union of indexes ends at the first element in which the rest of the path fails.

@@ -122,7 +122,7 @@ fn wrong_paths_are_refused() {
     for path in [
         "",
         "$.",
-        "$..",
+        "$...",
         "$[",
         "$[]",
         "$[a]",

@@ -40,7 +40,7 @@ impl Dispute {
         match origin {
             Origin::RedisStack => self >= Dispute::RedisStack,
             Origin::Redis => self == Dispute::Redis,
-            Origin::Ringslot | Origin::Valkey => false,
+            Origin::Ringslot | Origin::ValkeyClient | Origin::Valkey => false,
         }
     }
 }
@@ -109,11 +109,11 @@ impl Plan<'_> {
         let deletes_several = matches!(write, Write::Delete) && self.changed > 1;
         // RedisJSON adds a member only by a path of names and indexes.
         let is_accepted = path.is_plain() && (self.has_matches || path.is_singular());
-        self.dispute == Dispute::None && is_accepted && !deletes_several
+        !self.is_valkeys_own && self.dispute == Dispute::None && is_accepted && !deletes_several
     }
 
     /// Returns the write as steps, in their order, from the unchanged document. Each repeats `argument_bytes` of the command.
-    /// Returns `None` if the whole document is shorter, or if a name has no portable spelling.
+    /// Returns `None` if the whole document is shorter, if a name has no portable spelling, or if only Valkey has such a step.
     pub fn steps(
         &self,
         write: &Write,
@@ -139,6 +139,10 @@ impl Plan<'_> {
         let mut last = None;
         for (place, change) in self.edits.iter() {
             match (write, change) {
+                (_, Change::Replace(text)) if self.is_valkeys_own && self.has_matches => {
+                    push(place, Some(text))?
+                }
+                _ if self.is_valkeys_own => return None,
                 (Write::Set(value, _), _) => push(place, Some(&value.text))?,
                 (Write::Compute(..), Change::Replace(number)) => push(place, Some(number))?,
                 (Write::Delete, Change::Splice { ranks, .. }) => {

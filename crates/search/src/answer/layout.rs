@@ -2,6 +2,7 @@
 
 use crate::pipeline::Row;
 use crate::value::Value;
+use crate::Family;
 use resp::{Reply, Segments};
 
 /// How rows are written.
@@ -37,6 +38,7 @@ impl Layout {
     /// Returns the reply that has these `count` rows. The reply of a cursor is the first element of an array of two.
     pub fn frame(
         &self,
+        family: Family,
         mut rows: Reply,
         count: usize,
         total: u64,
@@ -57,7 +59,7 @@ impl Layout {
             rows.array(0);
             rows.simple("execution_time");
             rows.double_text((spent_ns as f64 / 1e6).to_string().as_bytes());
-        } else if rows.is_resp3() {
+        } else if has_maps(family, &rows) {
             head.map(5);
             head.simple("attributes");
             head.array(0);
@@ -89,16 +91,16 @@ impl Layout {
         }
     }
 
-    /// Writes the elements of a row: for RESP3 as a map, and else one after the other.
-    pub fn write(&self, row: &Row, reply: &mut Reply) {
-        let is_wrapped = reply.is_resp3() && !matches!(self, Layout::Fused(_));
+    /// Writes the elements of a row: for Redis in RESP3 as a map, and else one after the other.
+    pub fn write(&self, family: Family, row: &Row, reply: &mut Reply) {
+        let is_wrapped = has_maps(family, reply) && !matches!(self, Layout::Fused(_));
         if is_wrapped {
             reply.map(self.elements() + 1);
         }
         match self {
-            Layout::Hits(hits) => hits.write(row, reply),
-            Layout::Rows(properties) => write_content(properties, row, reply),
-            Layout::Fused(properties) => write_pairs(properties, row, reply),
+            Layout::Hits(hits) => hits.write(family, row, reply),
+            Layout::Rows(properties) => write_content(family, properties, row, reply),
+            Layout::Fused(properties) => write_pairs(family, properties, row, reply),
         }
         if is_wrapped {
             reply.simple("values");
@@ -108,53 +110,69 @@ impl Layout {
 }
 
 impl Hits {
-    fn write(&self, row: &Row, reply: &mut Reply) {
-        label("id", reply);
+    fn write(&self, family: Family, row: &Row, reply: &mut Reply) {
+        label(family, "id", reply);
         reply.bulk(&row.key);
         if let Some(column) = self.score {
-            label("score", reply);
-            reply
-                .double_text(row.value(column).number().unwrap_or(0.0).to_string().to_lowercase().as_bytes());
+            label(family, "score", reply);
+            let score = row.value(column).number().unwrap_or(0.0).to_string().to_lowercase();
+            match family {
+                Family::Redis => reply.double_text(score.as_bytes()),
+                Family::Valkey => reply.bulk(score.as_bytes()),
+            }
         }
         if let Some(column) = self.payload {
-            label("payload", reply);
-            write_value(row.value(column), reply);
+            label(family, "payload", reply);
+            write_value(family, row.value(column), reply);
         }
         if let Some(column) = self.sort_key {
-            label("sortkey", reply);
-            let is_number = matches!(row.value(column), Value::Number(_)) && !self.sort_key_is_text;
+            label(family, "sortkey", reply);
+            let is_text = self.sort_key_is_text && family == Family::Redis;
+            let is_number = matches!(row.value(column), Value::Number(_)) && !is_text;
             match row.value(column).text() {
                 Some(text) => reply.bulk(&[if is_number { b"#" } else { b"$" }, &text[..]].concat()),
                 None => reply.null(),
             }
         }
         if self.has_content {
-            write_content(&[], row, reply);
+            write_content(family, &[], row, reply);
         }
     }
 }
 
-fn label(name: &str, reply: &mut Reply) {
-    if reply.is_resp3() {
+pub(crate) fn has_maps(family: Family, reply: &Reply) -> bool {
+    family == Family::Redis && reply.is_resp3()
+}
+
+/// Begins so many names with their values.
+pub(crate) fn begin_pairs(family: Family, reply: &mut Reply, count: usize) {
+    match family {
+        Family::Redis => reply.map(count),
+        Family::Valkey => reply.array(2 * count),
+    }
+}
+
+fn label(family: Family, name: &str, reply: &mut Reply) {
+    if has_maps(family, reply) {
         reply.simple(name);
     }
 }
 
-fn write_content(properties: &[Property], row: &Row, reply: &mut Reply) {
-    label("extra_attributes", reply);
-    write_pairs(properties, row, reply);
+fn write_content(family: Family, properties: &[Property], row: &Row, reply: &mut Reply) {
+    label(family, "extra_attributes", reply);
+    write_pairs(family, properties, row, reply);
 }
 
-fn write_pairs(properties: &[Property], row: &Row, reply: &mut Reply) {
+fn write_pairs(family: Family, properties: &[Property], row: &Row, reply: &mut Reply) {
     let shown = properties
         .iter()
         .filter(|property| property.shows_null || *row.value(property.column) != Value::Null);
     let fields =
         row.fields.iter().filter(|(name, _)| !properties.iter().any(|property| property.name == *name));
-    reply.map(shown.clone().count() + fields.clone().count());
+    begin_pairs(family, reply, shown.clone().count() + fields.clone().count());
     for property in shown {
         reply.bulk(&property.name);
-        write_value(row.value(property.column), reply);
+        write_value(family, row.value(property.column), reply);
     }
     for (name, value) in fields {
         reply.bulk(name);
@@ -162,15 +180,15 @@ fn write_pairs(properties: &[Property], row: &Row, reply: &mut Reply) {
     }
 }
 
-fn write_value(value: &Value, reply: &mut Reply) {
+fn write_value(family: Family, value: &Value, reply: &mut Reply) {
     match value {
         Value::List(items) => {
             reply.array(items.len());
-            items.iter().for_each(|item| write_value(item, reply));
+            items.iter().for_each(|item| write_value(family, item, reply));
         }
         Value::Map(items) => {
-            reply.map(items.len() / 2);
-            items.chunks_exact(2).flatten().for_each(|item| write_value(item, reply));
+            begin_pairs(family, reply, items.len() / 2);
+            items.chunks_exact(2).flatten().for_each(|item| write_value(family, item, reply));
         }
         _ => match value.text() {
             Some(text) => reply.bulk(&text),

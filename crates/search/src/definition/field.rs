@@ -5,6 +5,7 @@ use crate::arguments::{keyword, parse_count, Arguments};
 use crate::content::check_path;
 use crate::error::{shown, Error, Result};
 use crate::value::parse_number;
+use crate::Family;
 use vectors::{Element, Metric, Space};
 
 const TYPES: [&str; 6] = ["TEXT", "TAG", "NUMERIC", "GEO", "VECTOR", "GEOSHAPE"];
@@ -81,7 +82,12 @@ impl Kind {
 
 impl Field {
     /// Parses a field that has so many TEXT fields before it.
-    pub fn parse(args: &mut Arguments<'_>, source: Source, text_fields: usize) -> Result<Field> {
+    pub fn parse(
+        args: &mut Arguments<'_>,
+        source: Source,
+        family: Family,
+        text_fields: usize,
+    ) -> Result<Field> {
         let path = args.value("SCHEMA")?;
         if path.eq_ignore_ascii_case(b"AS") {
             return Err(Error::bad_value("SCHEMA", path));
@@ -93,7 +99,8 @@ impl Field {
         let kind = match keyword(args.next().unwrap_or_default()).as_str() {
             "TEXT" => Kind::Text { nth: text_fields, weight: 1.0, no_stem: false },
             "TAG" => {
-                Kind::Tag { separator: (source == Source::Hash).then_some(b','), is_case_sensitive: false }
+                let is_split = source == Source::Hash || family == Family::Valkey;
+                Kind::Tag { separator: is_split.then_some(b','), is_case_sensitive: false }
             }
             "NUMERIC" => Kind::Numeric,
             "GEO" => Kind::Geo,
@@ -112,7 +119,7 @@ impl Field {
             index_empty: false,
             with_suffix_trie: false,
         };
-        while !begins_field(args.rest()) && field.read_option(args)? {}
+        while !begins_field(args.rest()) && field.read_option(args, source)? {}
         if field.no_index && field.index_missing {
             return Err(Error::new("A field cannot be defined with both `NOINDEX` and `INDEXMISSING`"));
         }
@@ -120,7 +127,7 @@ impl Field {
     }
 
     /// Takes an option, and returns whether there was one.
-    fn read_option(&mut self, args: &mut Arguments<'_>) -> Result<bool> {
+    fn read_option(&mut self, args: &mut Arguments<'_>, source: Source) -> Result<bool> {
         let has_terms = matches!(self.kind, Kind::Text { .. } | Kind::Tag { .. });
         let is_vector = matches!(self.kind, Kind::Vector { .. });
         match &mut self.kind {
@@ -132,12 +139,18 @@ impl Field {
             Kind::Text { .. } if args.take("PHONETIC") => return Err(Error::unsupported("PHONETIC")),
             Kind::Tag { is_case_sensitive, .. } if args.take("CASESENSITIVE") => *is_case_sensitive = true,
             Kind::Tag { separator, .. } if args.take("SEPARATOR") => {
-                *separator = Some(args.parsed("SEPARATOR", |text| (text.len() == 1).then(|| text[0]))?);
+                *separator = args.parsed("SEPARATOR", |text| match text {
+                    [] if source == Source::Json => Some(None),
+                    [sign] => Some(Some(*sign)),
+                    _ => None,
+                })?;
             }
             _ if has_terms && args.take("WITHSUFFIXTRIE") => self.with_suffix_trie = true,
+            _ if has_terms && args.take("NOSUFFIXTRIE") => self.with_suffix_trie = false,
             _ if has_terms && args.take("INDEXEMPTY") => self.index_empty = true,
             _ if args.take("INDEXMISSING") => self.index_missing = true,
-            _ if !is_vector && args.take("SORTABLE") => self.is_sortable = true,
+            // Valkey takes this for any field. A vector has no order.
+            _ if args.take("SORTABLE") => self.is_sortable = !is_vector,
             _ if !is_vector && args.take("UNF") => self.keeps_case = true,
             _ if !is_vector && args.take("NOINDEX") => self.no_index = true,
             _ => return Ok(false),

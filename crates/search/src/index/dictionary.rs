@@ -100,7 +100,13 @@ impl Dictionary {
     }
 
     /// Returns the number of a term, which is added if it is new. The caller has to give it a document.
-    pub fn intern(&mut self, text: &[u8], language: Option<Language>, field_bit: u32) -> u32 {
+    pub fn intern(
+        &mut self,
+        text: &[u8],
+        language: Option<Language>,
+        min_stem_size: usize,
+        field_bit: u32,
+    ) -> u32 {
         let (place, rank) = (self.seek(text, language), abbreviation(text));
         if let Some(entry) = self.by_text.get(place).filter(|entry| entry.rank == rank) {
             let term = &mut self.terms[entry.number];
@@ -109,7 +115,7 @@ impl Dictionary {
                 return entry.number;
             }
         }
-        let stem = language.map_or(0, |language| language.indexed_stem(text));
+        let stem = language.map_or(0, |language| language.indexed_stem(text, min_stem_size));
         let term = Term { text: text.into(), documents: Postings::Empty, stem, fields: field_bit, language };
         let number = self.terms.insert(term);
         self.term_bytes += allocated(text.len());

@@ -71,7 +71,9 @@ impl<'a> Reader<'a> {
         match (reading, &field.kind) {
             (Reading::Text(strings, _), _) => {
                 count = strings.len() - 1;
-                strings.iter().for_each(|string| text::for_each_word(string, self.language, |_| count += 1));
+                strings.iter().for_each(|string| {
+                    self.definition.splitter(self.language).for_each_word(string, |_| count += 1)
+                });
             }
             (Reading::Tags(strings), Kind::Tag { separator, .. }) => {
                 count = strings.iter().map(|string| text::tags(string, *separator).count()).sum();

@@ -212,13 +212,13 @@ fn write_words(
         }
         let mut add = |word: &[u8]| {
             if !definition.is_stop_word(word) {
-                draft.term(words.intern(word, Some(language), field_bit(nth)));
+                draft.term(words.intern(word, Some(language), definition.min_stem_size, field_bit(nth)));
             }
         };
         if string.is_empty() && field.index_empty {
             add(b"");
         }
-        text::for_each_word(string, language, add);
+        definition.splitter(language).for_each_word(string, add);
     }
 }
 
@@ -235,7 +235,7 @@ fn write_tags(draft: &mut Draft, tags: &mut Dictionary, field: &Field, strings: 
             text::lower(&mut lowered);
             tag = &lowered;
         }
-        terms.push(tags.intern(tag, None, 0));
+        terms.push(tags.intern(tag, None, 0, 0));
     }
     terms.sort_unstable();
     terms.dedup();

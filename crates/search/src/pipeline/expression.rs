@@ -158,7 +158,7 @@ impl Parser<'_> {
 
     fn name(&mut self) -> Result<Vec<u8>> {
         let mut name = Vec::new();
-        self.rest = &self.rest[text::take_word(self.rest, &mut name)..];
+        self.rest = &self.rest[text::take_word(self.rest, text::Punctuation::default(), &mut name)..];
         if name.is_empty() {
             Err(self.error())
         } else {

@@ -19,12 +19,23 @@ use std::collections::BTreeMap;
 
 const PHRASE: Proximity = Proximity { slop: Some(0), in_order: true };
 
+/// What a word finds besides itself.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Expansion {
+    /// VERBATIM.
+    Nothing,
+    /// EXPANDER SYNONYM.
+    Synonyms,
+    /// Synonyms, and the words with its stem.
+    All,
+}
+
 /// The options of a command that decide how its query is read.
 pub struct Settings<'a> {
     pub dialect: usize,
     pub parameters: BTreeMap<&'a [u8], &'a [u8]>,
     pub language: Language,
-    pub is_verbatim: bool,
+    pub expansion: Expansion,
     pub keeps_stop_words: bool,
     /// INFIELDS.
     pub fields: Fields,
@@ -178,7 +189,9 @@ impl Parser<'_> {
             return self.empty_text(fields).map(Some);
         }
         let mut words = Vec::new();
-        text::for_each_word(inside, self.settings.language, |word| words.push(word.to_vec()));
+        self.definition
+            .splitter(self.settings.language)
+            .for_each_word(inside, |word| words.push(word.to_vec()));
         self.words(words, fields, false)
     }
 

@@ -4,11 +4,13 @@ use super::{Id, Node, Query, Settings};
 use crate::definition::Definition;
 use crate::error::{shown, Error, Result};
 use crate::limits::{CLAUSES, PATTERNS, PATTERN_BYTES, QUERY_BYTES};
-use crate::text::{self, Pattern};
+use crate::text::{self, Pattern, Punctuation};
 use std::collections::BTreeMap;
 
 /// The punctuation that has a meaning. All other separates words, as in a document.
 const SIGNS: &[u8] = b"()[]{}|@:;$%*-~\"'";
+/// The signs that keep their meaning also where the index takes them for a part of words. `=` begins `=>`.
+const OPERATORS: &[u8] = b"()[]{}|%*\"=";
 
 pub struct Parser<'a> {
     pub definition: &'a Definition,
@@ -19,6 +21,8 @@ pub struct Parser<'a> {
     pub query: Query,
     /// For the clause of each parameter that was split, the clause of its words. `$slop` and `$inorder` apply to that one.
     pub split_parameters: BTreeMap<Id, Id>,
+    /// What ends a word of the query.
+    punctuation: Punctuation,
     patterns: usize,
     /// The bytes of the query and of the parameters that it has used.
     bytes: usize,
@@ -35,6 +39,7 @@ impl<'a> Parser<'a> {
             depth: 0,
             query: Query::default(),
             split_parameters: BTreeMap::new(),
+            punctuation: definition.punctuation.with_default_for(OPERATORS),
             patterns: 0,
             bytes: text.len(),
         })
@@ -87,7 +92,8 @@ impl<'a> Parser<'a> {
         match self.rest() {
             [] => false,
             [b'\\', next, ..] => text::can_be_escaped(*next),
-            rest => text::classify(rest).1,
+            [first, ..] if SIGNS.contains(first) => false,
+            rest => self.punctuation.classify(rest).1,
         }
     }
 
@@ -113,10 +119,19 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Takes a word or a name, which has to follow at once.
+    /// Takes a name or a keyword, which has to follow at once.
     pub fn word(&mut self) -> Result<Vec<u8>> {
+        self.word_up_to(Punctuation::default())
+    }
+
+    /// Takes a word that is searched for, which has to follow at once.
+    pub fn searched_word(&mut self) -> Result<Vec<u8>> {
+        self.word_up_to(self.punctuation)
+    }
+
+    fn word_up_to(&mut self, punctuation: Punctuation) -> Result<Vec<u8>> {
         let mut word = Vec::new();
-        self.at += text::take_word(self.rest(), &mut word);
+        self.at += text::take_word(self.rest(), punctuation, &mut word);
         if word.is_empty() {
             Err(self.error())
         } else {
@@ -131,9 +146,13 @@ impl<'a> Parser<'a> {
         }
         let name = self.word()?;
         let value = self.settings.parameter(&name)?;
-        self.bytes += value.len();
-        QUERY_BYTES.check(self.bytes)?;
-        Ok(value)
+        self.count_bytes(value.len()).map(|()| value)
+    }
+
+    /// Counts bytes by which the query grows. Fails if it gets too large.
+    pub fn count_bytes(&mut self, more: usize) -> Result<()> {
+        self.bytes += more;
+        QUERY_BYTES.check(self.bytes)
     }
 
     /// Takes a parameter, or a text up to the next space or sign: a number, a unit or the value of an attribute.

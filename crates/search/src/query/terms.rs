@@ -4,7 +4,7 @@
 //! The whole text also counts as one term, as in Redis, which finds the documents that have escaped their punctuation.
 
 use super::scanner::Parser;
-use super::{Fields, Id, Node};
+use super::{Expansion, Fields, Id, Node};
 use crate::error::Result;
 use crate::text::{self, Language, Pattern};
 
@@ -31,7 +31,7 @@ impl Parser<'_> {
     /// Takes a word or a parameter.
     pub(super) fn term(&mut self) -> Result<Term> {
         let is_parameter = self.take_here("$");
-        let mut text = if is_parameter { self.parameter()?.to_vec() } else { self.word()? };
+        let mut text = if is_parameter { self.parameter()?.to_vec() } else { self.searched_word()? };
         text::lower(&mut text);
         Ok(Term { text, is_parameter })
     }
@@ -42,7 +42,7 @@ impl Parser<'_> {
         if term.is_parameter {
             // The ideographs of a plain word stay together here, since `add_word` makes a phrase of them.
             let language = if form == PLAIN { Language::ENGLISH } else { self.settings.language };
-            text::for_each_word(&term.text, language, |word| words.push(word.to_vec()));
+            self.definition.splitter(language).for_each_word(&term.text, |word| words.push(word.to_vec()));
         }
         let is_one_word = words.first() == Some(&term.text);
         let whole = self.add_word(term.text, form, fields)?;
@@ -73,6 +73,20 @@ impl Parser<'_> {
         self.join_all(parts)
     }
 
+    /// Adds a clause for each synonym of a word. One of several words is a phrase.
+    fn add_synonyms(&mut self, word: &[u8], fields: Fields, clauses: &mut Vec<Id>) -> Result<()> {
+        let definition = self.definition;
+        for synonym in definition.synonyms.of(word) {
+            self.count_bytes(synonym.len())?;
+            let mut words = Vec::new();
+            definition
+                .splitter(self.settings.language)
+                .for_each_word(synonym, |word| words.push(word.to_vec()));
+            clauses.extend(self.words(words, fields, false)?);
+        }
+        Ok(())
+    }
+
     fn add_word(&mut self, word: Vec<u8>, form: Form, fields: Fields) -> Result<Option<Id>> {
         let pattern = match form {
             PLAIN if word.is_empty() => return self.empty_text(fields).map(Some),
@@ -81,8 +95,12 @@ impl Parser<'_> {
                 text::split_ideographs(&word, self.settings.language, &mut |piece| {
                     pieces.push(piece.to_vec())
                 });
-                let stems = pieces.len() == 1 && !self.settings.is_verbatim;
-                return self.words(pieces, fields, stems);
+                let stems = pieces.len() == 1 && self.settings.expansion == Expansion::All;
+                let mut either = Vec::from_iter(self.words(pieces, fields, stems)?);
+                if self.settings.expansion != Expansion::Nothing {
+                    self.add_synonyms(&word, fields, &mut either)?;
+                }
+                return self.join(either, Node::Or);
             }
             Form::Stars { before, behind } => Pattern::affix(before, word, behind),
             Form::Fuzzy(distance) => {

@@ -10,7 +10,6 @@ use crate::definition::Definition;
 use crate::error::{Error, Result};
 use crate::limits::{COLUMNS, EXPRESSION_BYTES, STAGES};
 use crate::pipeline::{Expression, Grouping, Names, Reducer, Stage};
-use crate::query;
 use std::sync::Arc;
 
 /// The rows that SORTBY keeps without MAX and LIMIT, as in Redis.
@@ -50,7 +49,7 @@ impl Request {
         while let Some(option) = args.next() {
             aggregate.read(option, &mut args, &mut options)?;
         }
-        let query = query::parse(definition, &options.settings, options.text)?;
+        let query = options.query(definition)?;
 
         let mut columns = Columns::new(definition, &query, &options.settings);
         columns.loads_all = aggregate.loads_all;
@@ -62,7 +61,7 @@ impl Request {
         }
         let cursor = aggregate.cursor;
         let (stages, all) = aggregate.into_stages(&mut columns)?;
-        let returned = Returned { listed: Vec::new(), all, as_arrays: options.settings.dialect > 2 };
+        let returned = Returned { all, as_arrays: options.settings.dialect > 2, ..Returned::default() };
         let Columns { origins, properties, .. } = columns;
         let request = options.request(definition, query, Layout::Rows(properties));
         Ok(Request { origins, returned, stages, cursor, ..request }.planned())

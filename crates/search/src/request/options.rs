@@ -2,14 +2,15 @@
 
 use super::{Plan, Request, Returned};
 use crate::answer::Layout;
-use crate::arguments::{parse_count, Arguments};
+use crate::arguments::{parse_count, Arguments, SHARD_OPTIONS};
 use crate::definition::Definition;
 use crate::error::{shown, Error, Result};
 use crate::limits::ROWS;
 use crate::pipeline::Stage;
-use crate::query::{Fields, Proximity, Query, Settings};
+use crate::query::{self, Expansion, Fields, Proximity, Query, Settings};
 use crate::run::Scorer;
 use crate::text::Language;
+use crate::Family;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ pub struct Options<'a> {
     pub settings: Settings<'a>,
     pub scorer: Scorer,
     pub timeout_ms: Option<u64>,
+    has_dialect: bool,
 }
 
 impl<'a> Options<'a> {
@@ -33,12 +35,12 @@ impl<'a> Options<'a> {
             dialect: 1,
             parameters: BTreeMap::new(),
             language: definition.language,
-            is_verbatim: false,
+            expansion: Expansion::All,
             keeps_stop_words: false,
             fields: Fields::MAX,
             proximity: Proximity::default(),
         };
-        Options { text, settings, scorer: Scorer::Bm25, timeout_ms: None }
+        Options { text, settings, scorer: Scorer::Bm25, timeout_ms: None, has_dialect: false }
     }
 
     /// Reads an option that both commands have, and fails for any other. `name` is `option` in upper case.
@@ -46,10 +48,16 @@ impl<'a> Options<'a> {
         let settings = &mut self.settings;
         match name {
             "DIALECT" => {
+                self.has_dialect = true;
                 settings.dialect =
                     args.parsed(name, |text| parse_count(text).filter(|n| (1..=4).contains(n)))?
             }
-            "VERBATIM" => settings.is_verbatim = true,
+            "VERBATIM" => settings.expansion = Expansion::Nothing,
+            "EXPANDER" if args.take("SYNONYM") => {
+                if settings.expansion == Expansion::All {
+                    settings.expansion = Expansion::Synonyms;
+                }
+            }
             "NOSTOPWORDS" => settings.keeps_stop_words = true,
             "LANGUAGE" => settings.language = args.parsed(name, Language::parse)?,
             "INORDER" => settings.proximity.in_order = true,
@@ -67,17 +75,31 @@ impl<'a> Options<'a> {
             }
             // The count is always exact.
             "WITHCOUNT" | "WITHOUTCOUNT" => {}
-            "SUMMARIZE"
-            | "HIGHLIGHT"
-            | "EXPANDER"
-            | "PAYLOAD"
-            | "EXPLAINSCORE"
-            | "WITHSCHEMA"
-            | "FORMAT"
-            | "BM25STD_TANH_FACTOR" => return Err(Error::unsupported(name)),
+            _ if SHARD_OPTIONS.contains(&name) => {}
+            "EXPANDER" | "PAYLOAD" | "EXPLAINSCORE" | "WITHSCHEMA" | "FORMAT" | "BM25STD_TANH_FACTOR" => {
+                return Err(Error::unsupported(name))
+            }
             _ => return Err(Error::unknown_argument(option)),
         }
         Ok(())
+    }
+
+    /// Parses the query. Without DIALECT, one that is an error in dialect 1 is read in dialect 2.
+    pub fn query(&mut self, definition: &Definition) -> Result<Query> {
+        let first = match query::parse(definition, &self.settings, self.text) {
+            Err(error) if !self.has_dialect => error,
+            result => return result,
+        };
+        self.settings.dialect = 2;
+        // Only dialect 2 has parameters, so its error is the one that helps a client who sends some.
+        let has_parameters = !self.settings.parameters.is_empty();
+        query::parse(definition, &self.settings, self.text).map_err(|second| {
+            if has_parameters {
+                second
+            } else {
+                first
+            }
+        })
     }
 
     /// Returns a request that has no columns and no stages yet.
@@ -93,6 +115,7 @@ impl<'a> Options<'a> {
             stages: Vec::new(),
             plan: Plan::default(),
             layout: Arc::new(layout),
+            family: Family::Redis,
         }
     }
 }

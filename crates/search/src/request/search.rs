@@ -2,7 +2,7 @@
 
 use super::columns::origin_of;
 use super::options::{limit, Options};
-use super::{Origin, Request, Returned};
+use super::{Markup, Origin, Request, Returned};
 use crate::answer::{Hits, Layout};
 use crate::arguments::{keyword, Arguments};
 use crate::definition::{Definition, Kind, Source};
@@ -26,6 +26,7 @@ struct Search<'a> {
     limit: Option<Stage>,
     /// FILTER, GEOFILTER and INKEYS.
     conditions: Vec<Node>,
+    markup: Markup,
 }
 
 impl Request {
@@ -39,7 +40,7 @@ impl Request {
         while let Some(option) = args.next() {
             search.read(definition, option, &mut args, &mut options)?;
         }
-        let mut query = query::parse(definition, &options.settings, options.text)?;
+        let mut query = options.query(definition)?;
         // Each of these makes the query deeper.
         crate::limits::NESTING.check(search.conditions.len())?;
         search.conditions.drain(..).for_each(|condition| query.restrict(condition));
@@ -66,7 +67,9 @@ impl Request {
         let order = order.filter(|_| has_hits).map(|(origin, descending, in_lower_case)| {
             Stage::Sort(vec![SortKey { column: column(origin), descending, in_lower_case }])
         });
-        let returned = search.returned(definition, &query, options.settings.dialect)?;
+        let mut returned = search.returned(definition, &query, options.settings.dialect)?;
+        returned.markup = std::mem::take(&mut search.markup);
+        returned.markup.check(definition, &returned)?;
         let payload = definition.payload_field.clone().map_or(Origin::Computed, Origin::Stored);
         let hits = Hits {
             score: (search.with_scores && has_hits).then(|| column(Origin::Score)),
@@ -120,6 +123,8 @@ impl<'a> Search<'a> {
                     options.settings.fields = fields;
                 }
             }
+            "HIGHLIGHT" => self.markup.read_highlight(definition, args)?,
+            "SUMMARIZE" => self.markup.read_summarize(definition, args)?,
             "FILTER" | "GEOFILTER" => self.conditions.push(condition(definition, &name, args)?),
             _ => options.read(&name, option, args)?,
         }

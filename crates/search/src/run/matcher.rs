@@ -8,9 +8,10 @@ use crate::content::{Documents, Root};
 use crate::definition::Kind;
 use crate::index::{distance_cost, Index, Record, Section, GAP, SCORE};
 use crate::part::Window;
-use crate::query::{Id, Node, Proximity};
+use crate::query::{Fields, Id, Node, Proximity};
 use crate::request::Request;
 use std::cell::{Cell, OnceCell};
+use std::collections::BTreeSet;
 
 /// The work of finding a key in the keyspace.
 const CONTENT_COST: usize = 14;
@@ -344,6 +345,19 @@ impl<'a> Matcher<'a> {
         let lists: Vec<_> =
             children.iter().map(positions_of).filter(|positions| !positions.is_empty()).collect();
         proximity::holds(&lists, proximity)
+    }
+
+    /// Returns the words in some TEXT fields of a document that the query asks for.
+    pub fn found_words(&self, subject: &Subject<'a>, fields: Fields) -> BTreeSet<&'a [u8]> {
+        let mut words = BTreeSet::new();
+        for id in self.request.query.wanted_words() {
+            self.find_words(id, subject, |text, at| {
+                if fields >> text.nth & 1 == 1 {
+                    words.insert(&*self.index.words.term(u32::from_le_bytes(text.words.0[at])).text);
+                }
+            });
+        }
+        words
     }
 
     /// Returns the words of a document that the query stands for, in the order of the query.

@@ -1,6 +1,8 @@
 //! Reads the columns of a document's row, and what is returned of it.
 
+use super::excerpt::Excerpt;
 use super::matcher::{Matcher, Subject};
+use crate::definition::Kind;
 use crate::error::{Error, Result};
 use crate::limits::RESULT_BYTES;
 use crate::pipeline::{write_rank, Pairs};
@@ -14,6 +16,8 @@ const FIELD_COST: usize = 3;
 const STAGE_BYTES: usize = 1024;
 /// A row of more bytes has to find room while it grows. For smaller ones, the end of the step is soon enough.
 const LARGE_ROW: usize = 1 << 20;
+/// So many bytes are split into words for one unit of work.
+const SPLIT_BYTES: usize = 4;
 const MATCHED_TERMS_MAX: usize = 100;
 
 impl<'a> Matcher<'a> {
@@ -85,14 +89,43 @@ impl<'a> Matcher<'a> {
         })
     }
 
+    /// Returns what HIGHLIGHT and SUMMARIZE make of the text at a path, unless it stays as it is.
+    fn marked_up(&self, subject: &Subject<'a>, path: &[u8], text: &[u8]) -> Result<Option<Vec<u8>>> {
+        let (definition, markup) = (&self.request.definition, &self.request.returned.markup);
+        if markup.is_empty() {
+            return Ok(None);
+        }
+        let fields = definition.fields.iter().fold(0, |fields, field| match field.kind {
+            Kind::Text { nth, .. } if field.path == path => fields | 1 << nth,
+            _ => fields,
+        });
+        let (tags, summary) = markup.of(fields);
+        let Some(root) = self.root(subject).filter(|_| tags.is_some() || summary.is_some()) else {
+            return Ok(None);
+        };
+        // Tags and cuts would damage the JSON text of an array.
+        if root.has_container_at(path) {
+            return Ok(None);
+        }
+        self.spend(FIELD_COST + text.len() / SPLIT_BYTES);
+        let (splitter, found) =
+            (definition.splitter(definition.language_of(root)), &self.found_words(subject, fields));
+        let (excerpt, fits) = (Excerpt { text, splitter, found, tags }, |bytes| self.check_size(bytes));
+        summary.map_or_else(|| excerpt.whole(fits), |summary| excerpt.summary(summary, fits)).map(Some)
+    }
+
     pub fn read_returned(&self, subject: &Subject<'a>) -> Result<Pairs> {
         let (returned, mut pairs) = (&self.request.returned, Pairs::default());
         for (name, origin) in &returned.listed {
             let text = match origin {
-                Origin::Stored(path) => self.root(subject).and_then(|root| {
-                    self.spend(FIELD_COST + root.scanned_bytes() / BYTES_A_UNIT);
-                    root.text(path, returned.as_arrays)
-                }),
+                Origin::Stored(path) => {
+                    let text = self.root(subject).and_then(|root| {
+                        self.spend(FIELD_COST + root.scanned_bytes() / BYTES_A_UNIT);
+                        root.text(path, returned.as_arrays)
+                    });
+                    let Some(text) = text else { continue };
+                    self.marked_up(subject, path, &text)?.or(Some(text))
+                }
                 _ => self.value(origin, subject).and_then(|value| value.text().map(|text| text.into_owned())),
             };
             text.iter().for_each(|text| pairs.push(name, text));
@@ -105,8 +138,11 @@ impl<'a> Matcher<'a> {
                 let is_listed = returned.listed.iter().any(|(listed, _)| listed == name);
                 if !is_listed && payload != Some(name) && fits.is_ok() {
                     self.spend(1);
-                    fits = self.check_size(pairs.0.len() + name.len() + value.len());
-                    fits.iter().for_each(|()| pairs.push(name, value));
+                    fits = self.marked_up(subject, name, value).and_then(|marked| {
+                        let value = marked.as_deref().unwrap_or(value);
+                        self.check_size(pairs.0.len() + name.len() + value.len())
+                            .map(|()| pairs.push(name, value))
+                    });
                 }
             });
             fits?;

@@ -65,9 +65,9 @@ impl Language {
         }
     }
 
-    /// Returns a hash of the stem of a word in a document. As in Redis, a word of up to three bytes is its own stem.
-    pub fn indexed_stem(self, word: &[u8]) -> u64 {
-        if word.len() < 4 {
+    /// Returns a hash of the stem of a word in a document. A word of fewer bytes than `min_size` is its own stem.
+    pub fn indexed_stem(self, word: &[u8], min_size: usize) -> u64 {
+        if word.len() < min_size {
             xxh3_64(word)
         } else {
             self.stem(word)

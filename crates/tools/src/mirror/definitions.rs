@@ -94,7 +94,7 @@ impl Definitions {
                 None => new.resembles(old),
             };
             match wanted.get(name) {
-                Some(new) if is_same(new) => {
+                Some(new) if is_same(new) && new.has_synonyms_of(old) => {
                     let surplus =
                         old.aliases.iter().zip(&new.aliases).flat_map(|(old, new)| old.difference(new));
                     changes.extend(surplus.map(|alias| change(&subject, node, &[b"FT.ALIASDEL", alias])));
@@ -112,6 +112,13 @@ impl Definitions {
                 let mut creation = change(&subject, node, &[b"FT.CREATE", name]);
                 creation.command.extend(new.arguments.iter().cloned());
                 changes.push(creation);
+            }
+            for (group, terms) in &new.synonyms {
+                if kept.get(name).and_then(|old| old.synonyms.get(group)) != Some(terms) {
+                    let mut update = change(&subject, node, &[b"FT.SYNUPDATE", name, group]);
+                    update.command.extend(terms.iter().cloned());
+                    changes.push(update);
+                }
             }
             let known = kept.get(name).and_then(|old| old.aliases.as_ref());
             let missing = new
@@ -154,7 +161,12 @@ impl Definitions {
     }
 
     fn apply(&mut self, change: &Change, target: &mut Side) -> Step {
-        if let Response::Error(error) = target.call(change.node, 0, &change.command) {
+        let (node, mut command) =
+            (&target.nodes()[change.node], Vec::from_iter(change.command.iter().map(Vec::as_slice)));
+        if node.is_ringslot && node.announces_valkey() {
+            command = crate::tags::with_explicit_separators(&command);
+        }
+        if let Response::Error(error) = target.call(change.node, 0, &command) {
             let remedy = if change.command[0].starts_with(b"FT.") {
                 " (--skip-indexes leaves indexes out)"
             } else {

@@ -57,6 +57,7 @@ pub struct Follower<'a> {
 
 impl<'a> Follower<'a> {
     pub fn new(options: &'a Options, source: Side, target: Side, room: Room, report: Report) -> Follower<'a> {
+        super::family::advice(&source, &target).into_iter().for_each(|advice| report.note(&advice));
         Follower {
             options,
             source,

@@ -13,6 +13,9 @@ use resp::Response;
 use settings::{shown, texts};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Terms by their groups.
+pub type Synonyms = BTreeMap<Vec<u8>, BTreeSet<Vec<u8>>>;
+
 /// An index of a server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Index {
@@ -20,9 +23,19 @@ pub struct Index {
     pub arguments: Vec<Vec<u8>>,
     /// The aliases, or `None` if the server cannot list them.
     pub aliases: Option<BTreeSet<Vec<u8>>>,
+    /// The terms of each group of synonyms.
+    pub synonyms: Synonyms,
 }
 
 impl Index {
+    /// Returns whether this index has every synonym of another one. No command takes a synonym away.
+    pub fn has_synonyms_of(&self, other: &Index) -> bool {
+        other
+            .synonyms
+            .iter()
+            .all(|(group, terms)| self.synonyms.get(group).is_some_and(|own| terms.is_subset(own)))
+    }
+
     /// Returns whether the arguments are equal, apart from those that Redis or valkey-search hide, add or reorder. A copy at such
     /// a server has to be judged by this. A copy at Ringslot has equal arguments.
     pub fn resembles(&self, other: &Index) -> bool {
@@ -78,9 +91,28 @@ pub fn read(call: &mut dyn FnMut(&[&[u8]]) -> Response) -> Result<BTreeMap<Vec<u
                 Some(texts(&list).ok_or_else(|| refusal("the reply to FT.ALIASLIST is no list of names"))?)
             }
         };
-        indexes.insert(name, Index { arguments, aliases: aliases.map(BTreeSet::from_iter) });
+        let synonyms = match call(&[b"FT.SYNDUMP", &name]) {
+            Response::Error(error) if is_unknown_command(&error) => Synonyms::new(),
+            Response::Error(error) if is_unknown_index(&error) => continue,
+            Response::Error(error) => return Err(error),
+            dump => read_synonyms(&dump).ok_or_else(|| refusal("the reply to FT.SYNDUMP cannot be read"))?,
+        };
+        indexes.insert(name, Index { arguments, aliases: aliases.map(BTreeSet::from_iter), synonyms });
     }
     Ok(indexes)
+}
+
+/// Reads the reply of FT.SYNDUMP, in which each term is followed by its groups.
+fn read_synonyms(dump: &Response) -> Option<Synonyms> {
+    let Response::Array(items) = dump else { return None };
+    let mut synonyms = Synonyms::new();
+    for pair in items.chunks(2) {
+        let [Response::Text(term), groups] = pair else { return None };
+        for group in texts(groups)? {
+            synonyms.entry(group).or_default().insert(term.clone());
+        }
+    }
+    Some(synonyms)
 }
 
 fn is_unknown_command(error: &str) -> bool {

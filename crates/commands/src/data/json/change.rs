@@ -4,7 +4,7 @@
 
 use super::get::write_number;
 use super::portable::{has_float_type, log_steps, whole, KEEPS_EMPTIED};
-use super::{budget, integer, last_path, origin, Outcome};
+use super::{budget, integer, is_for_valkey, last_path, origin, origin_of_clients, parse_path, Outcome};
 use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
@@ -51,7 +51,8 @@ pub(super) fn apply<'w>(
     let is_kept = |stream: &StreamErrors| {
         stream.product.keeps_emptied_documents() || args.get(0).starts_with(KEEPS_EMPTIED)
     };
-    let is_gone = is_emptied && !cx.session.stream.as_deref().is_some_and(is_kept);
+    let is_gone =
+        is_emptied && origin != Origin::ValkeyClient && !cx.session.stream.as_deref().is_some_and(is_kept);
     let steps = match steps {
         _ if is_gone => Vec::new(),
         _ if is_emptied => whole(root),
@@ -76,13 +77,14 @@ pub(super) fn undo(
 ) -> Option<Box<dyn Undo>> {
     let root = json::view_large(value)?;
     let (path, write) = request(call.args).ok()?;
-    let path = Path::parse(path).ok()?;
+    let origin = if call.is_copy { Origin::Ringslot } else { origin_of_clients(call.announced) };
+    let path = Path::parse_from(path, origin).ok()?;
     if path.is_root() && matches!(write, Write::Set(..) | Write::Delete) {
         return None;
     }
     let budget = &mut budget(call.is_copy);
     budget.allow(root.text_len());
-    let plan = write.plan(root, &path, Origin::Ringslot, budget).ok()?;
+    let plan = write.plan(root, &path, origin, budget).ok()?;
     plan.edits.undo(value, root.text_len() / 4)
 }
 
@@ -95,11 +97,17 @@ fn change(
     reply: &mut Reply,
 ) -> Outcome {
     let (name, write) = request?;
-    let (path, key) = (Path::parse(name)?, cx.key(args, 1));
+    let (path, key) = (parse_path(cx, name)?, cx.key(args, 1));
     let all = apply(cx, (args, key), (&path, &write), event)?.ok_or_else(CommandError::no_document)?.outcomes;
-    let is_computed = matches!(write, Write::Compute(..));
+    let (is_computed, for_valkey) = (matches!(write, Write::Compute(..)), is_for_valkey(cx));
     if path.is_legacy() {
-        let last = match all.iter().rfind(|done| !matches!(done, Done::WrongType(_))).or(all.first()) {
+        let mut fitting = all.iter().filter(|done| !matches!(done, Done::WrongType(_)));
+        // For arrays and booleans, Valkey answers with the first value that it has changed.
+        let chosen = match for_valkey && !is_computed && !matches!(write, Write::AppendString(_)) {
+            true => fitting.clone().find(|done| **done != Done::Popped(None)).or(fitting.next()),
+            false => fitting.next_back(),
+        };
+        let last = match chosen.or(all.first()) {
             None => return Err(CommandError::no_such_path(name)),
             Some(Done::WrongType(_)) if matches!(write, Write::Toggle) => {
                 return Err(CommandError::not_a_bool(name))
@@ -108,11 +116,18 @@ fn change(
             Some(last) => last,
         };
         match last {
+            Done::Number(number) if for_valkey => {
+                let mut text = Vec::new();
+                number.print(&mut text);
+                reply.bulk(&with_signed_exponents(&text));
+            }
             Done::Number(_) if reply.is_resp3() => write_all(&all, reply),
             Done::Number(number) => reply.double(|text| number.print(text)),
             Done::Boolean(new) => reply.bulk(if *new { b"true" } else { b"false" }),
             _ => write_one(last, reply),
         }
+    } else if is_computed && for_valkey {
+        reply.bulk(&with_signed_exponents(&numbers_as_json(&all)));
     } else if is_computed && !reply.is_resp3() {
         reply.bulk(&numbers_as_json(&all));
     } else {
@@ -134,6 +149,11 @@ fn write_one(done: &Done, reply: &mut Reply) {
         Done::Boolean(new) => reply.integer((*new).into()),
         Done::Number(number) => write_number(*number, reply),
     }
+}
+
+/// Returns numbers with `1e+20` for `1e20`, as Valkey writes them.
+fn with_signed_exponents(numbers: &[u8]) -> Vec<u8> {
+    String::from_utf8_lossy(numbers).replace('e', "e+").replace("+-", "-").into_bytes()
 }
 
 fn numbers_as_json(all: &[Done]) -> Vec<u8> {
@@ -194,7 +214,7 @@ pub(super) fn trimming(args: Args<'_>) -> Request<'_> {
 /// JSON.CLEAR key [path]: how many values were cleared.
 pub(super) fn clear(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ((path, write), key) = (clearing(args)?, cx.key(args, 1));
-    let plan = apply(cx, (args, key), (&Path::parse(path)?, &write), Event::JSON_CLEAR)?;
+    let plan = apply(cx, (args, key), (&parse_path(cx, path)?, &write), Event::JSON_CLEAR)?;
     reply.integer(plan.ok_or_else(CommandError::no_document)?.changed as i64);
     Ok(())
 }

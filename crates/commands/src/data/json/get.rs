@@ -1,10 +1,10 @@
 //! JSON.GET, JSON.MGET and JSON.RESP: the values themselves. Only these commands take a path that computes a value.
 
-use super::{document, is, last_path, Outcome};
+use super::{document, is, is_for_valkey, last_path, origin, parse_path, Outcome};
 use crate::error::CommandError;
 use crate::framework::Exec;
 use datatypes::Decimal;
-use json::{Budget, Item, Json, Layout, Number, Path, Type};
+use json::{Budget, Item, Json, Layout, Number, Origin, Path, Type};
 use resp::{Args, Reply};
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ pub(super) fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         };
         *option = rest.next().ok_or(CommandError::Syntax)?;
     }
-    let (first, key) = (first.unwrap_or(b"."), cx.key(args, 1));
+    let (first, key, origin) = (first.unwrap_or(b"."), cx.key(args, 1), origin(cx));
     let Some(root) = document(cx, &key)? else {
         reply.null();
         return Ok(());
@@ -39,7 +39,7 @@ pub(super) fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     budget.allow(root.text_len());
     let mut text = Vec::new();
     if others.is_empty() {
-        let path = Path::parse(first)?;
+        let path = Path::parse_from(first, origin)?;
         let found = path.evaluate(root, budget)?;
         let values =
             Values::of(&found, path.is_legacy(), budget)?.ok_or_else(|| CommandError::no_such_path(first))?;
@@ -50,7 +50,7 @@ pub(super) fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         values.each_part(|part| text.extend_from_slice(part));
     } else {
         others.insert(0, first);
-        print_by_path(root, &others, budget, &mut text)?;
+        print_by_path(root, &others, origin, budget, &mut text)?;
     }
     if layout != Layout::default() {
         text = layout.apply(&text, budget)?;
@@ -60,11 +60,18 @@ pub(super) fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 }
 
 /// Prints an object that has a member for each path. One path with `$` gives all of them the reply of such a path.
-fn print_by_path(root: Json<'_>, paths: &[&[u8]], budget: &mut Budget, text: &mut Vec<u8>) -> Outcome {
-    let are_legacy = paths.iter().all(|path| Path::parse(path).is_ok_and(|path| path.is_legacy()));
+fn print_by_path(
+    root: Json<'_>,
+    paths: &[&[u8]],
+    origin: Origin,
+    budget: &mut Budget,
+    text: &mut Vec<u8>,
+) -> Outcome {
+    let are_legacy =
+        paths.iter().all(|path| Path::parse_from(path, origin).is_ok_and(|path| path.is_legacy()));
     let mut seen = BTreeSet::new();
     for &name in paths.iter().filter(|&&path| seen.insert(path)) {
-        let path = Path::parse(name)?;
+        let path = Path::parse_from(name, origin)?;
         let found = path.evaluate(root, budget)?;
         let values =
             Values::of(&found, are_legacy, budget)?.ok_or_else(|| CommandError::no_such_path(name))?;
@@ -80,7 +87,7 @@ fn print_by_path(root: Json<'_>, paths: &[&[u8]], budget: &mut Budget, text: &mu
 
 /// JSON.MGET key [key ...] path. A key of another type gets null, as in MGET.
 pub(super) fn mget(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let (path, budget) = (Path::parse(args.get(args.len() - 1))?, &mut Budget::limited());
+    let (path, budget) = (parse_path(cx, args.get(args.len() - 1))?, &mut Budget::limited());
     reply.array(args.len() - 2);
     for at in 1..args.len() - 1 {
         let key = cx.key(args, at);
@@ -146,8 +153,8 @@ impl<'a> Values<'a> {
 
 /// JSON.RESP key [path]
 pub(super) fn resp(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let (name, key) = (last_path(args, 2)?, cx.key(args, 1));
-    let (path, budget) = (Path::parse(name)?, &mut Budget::limited());
+    let (name, key, for_valkey) = (last_path(args, 2)?, cx.key(args, 1), is_for_valkey(cx));
+    let (path, budget) = (parse_path(cx, name)?, &mut Budget::limited());
     let Some(root) = document(cx, &key)? else {
         reply.null();
         return Ok(());
@@ -159,27 +166,36 @@ pub(super) fn resp(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if values.is_array {
         reply.array(values.items.len());
     }
-    values.items.iter().try_for_each(|item| write_value(item.json(), budget, reply))
+    values.items.iter().try_for_each(|item| write_value(item.json(), for_valkey, budget, reply))
 }
 
-fn write_value(value: Json<'_>, budget: &mut Budget, reply: &mut Reply) -> Outcome {
+/// Valkey has an array for each member, and a string for a double in both protocols.
+fn write_value(value: Json<'_>, for_valkey: bool, budget: &mut Budget, reply: &mut Reply) -> Outcome {
     budget.read(value.text().map_or(0, <[u8]>::len))?;
     match value.type_of() {
         Type::Null => reply.null(),
         Type::Boolean => reply.simple(if value.boolean() == Some(true) { "true" } else { "false" }),
+        Type::Number if for_valkey => {
+            let mut text = Vec::new();
+            value.print(&mut text);
+            reply.bulk(&text);
+        }
         Type::Integer | Type::Number => write_number(value.number().expect("by its type"), reply),
         Type::String => reply.bulk(&value.string().expect("by its type")),
         Type::Array => {
             reply.array(1 + value.count());
             reply.simple("[");
-            value.children().try_for_each(|element| write_value(element.value, budget, reply))?;
+            value.children().try_for_each(|element| write_value(element.value, for_valkey, budget, reply))?;
         }
         Type::Object => {
-            reply.array(1 + 2 * value.count());
+            reply.array(1 + value.count() * if for_valkey { 1 } else { 2 });
             reply.simple("{");
             for member in value.children() {
+                if for_valkey {
+                    reply.array(2);
+                }
                 reply.bulk(&json::unescape(member.name));
-                write_value(member.value, budget, reply)?;
+                write_value(member.value, for_valkey, budget, reply)?;
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The commands that answer with a fact about each match: its type, its length, its names, its memory.
 
-use super::{document, integer, last_path, Outcome};
+use super::{document, integer, is_for_valkey, last_path, parse_path, Outcome};
 use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::spec::help;
@@ -12,6 +12,8 @@ use resp::{Args, Reply};
 enum Missing {
     /// Null without a key or without a match.
     Null,
+    /// The same, and for Valkey's `$` an empty array in place of the null for a value of another type.
+    NullOrEmpty,
     /// Null without a key, and an error without a match.
     NullForKey,
     /// An error.
@@ -33,9 +35,10 @@ fn inspect(
     reply: &mut Reply,
     tell: impl Fn(Json<'_>, &mut Budget, &mut Reply) -> Outcome,
 ) -> Outcome {
-    let (path, key, budget) = (Path::parse(name)?, cx.key(args, 1), &mut Budget::limited());
+    let (path, key, budget) = (parse_path(cx, name)?, cx.key(args, 1), &mut Budget::limited());
+    let for_valkey = is_for_valkey(cx);
     let Some(root) = document(cx, &key)? else {
-        if !path.is_legacy() || missing == Missing::Error {
+        if !path.is_legacy() && !for_valkey || missing == Missing::Error {
             return Err(CommandError::no_document());
         }
         reply.null();
@@ -44,10 +47,11 @@ fn inspect(
     budget.allow(root.text_len());
     let found = path.select(root, budget)?;
     if path.is_legacy() {
-        match found.first() {
+        // Valkey passes over values of other types.
+        match found.iter().find(|value| for_valkey && has_type(**value)).or(found.first()) {
             Some(&value) if has_type(value) => tell(value, budget, reply)?,
             Some(value) => return Err(CommandError::wrong_json_type(type_name, value.type_of())),
-            None if missing == Missing::Null => reply.null(),
+            None if matches!(missing, Missing::Null | Missing::NullOrEmpty) => reply.null(),
             None => return Err(CommandError::no_such_path(name)),
         }
         return Ok(());
@@ -57,6 +61,8 @@ fn inspect(
         budget.read(value.scanned_bytes())?;
         if has_type(value) {
             tell(value, budget, reply)?;
+        } else if missing == Missing::NullOrEmpty {
+            reply.array(0);
         } else {
             reply.null();
         }
@@ -76,7 +82,8 @@ pub(super) fn arrlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 /// JSON.OBJLEN key [path]
 pub(super) fn objlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    inspect(cx, (args, last_path(args, 2)?), (OBJECT, Missing::Null), reply, write_count)
+    let missing = if is_for_valkey(cx) { Missing::NullForKey } else { Missing::Null };
+    inspect(cx, (args, last_path(args, 2)?), (OBJECT, missing), reply, write_count)
 }
 
 /// JSON.STRLEN key [path]: the length in bytes.
@@ -90,7 +97,8 @@ pub(super) fn strlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 /// JSON.OBJKEYS key [path]
 pub(super) fn objkeys(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    inspect(cx, (args, last_path(args, 2)?), (OBJECT, Missing::Null), reply, |object, budget, reply| {
+    let missing = if is_for_valkey(cx) { Missing::NullOrEmpty } else { Missing::Null };
+    inspect(cx, (args, last_path(args, 2)?), (OBJECT, missing), reply, |object, budget, reply| {
         reply.array(object.count());
         for member in object.children() {
             budget.read(member.name.len())?;
@@ -108,19 +116,25 @@ pub(super) fn arrindex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome 
     }
     let wanted = Fragment::parse(args.get(3))?;
     let bound = |at| args.try_get(at).map_or(Ok(0), integer);
-    let range = (bound(4)?, bound(5)?);
+    let (range, for_valkey) = ((bound(4)?, bound(5)?), is_for_valkey(cx));
     inspect(cx, (args, args.get(2)), (ARRAY, Missing::Error), reply, |array, budget, reply| {
-        let index = json::position(array, wanted.json(), range, budget)?;
+        // Valkey does not count from the end, except that a stop of -1 includes the last element.
+        let index = match range {
+            _ if !for_valkey => json::position(array, wanted.json(), range, budget)?,
+            (start, stop) if stop < -1 || start >= array.count() as i64 => None,
+            (start, stop) => json::position(array, wanted.json(), (start.max(0), stop.max(0)), budget)?,
+        };
         reply.integer(index.map_or(-1, |index| index as i64));
         Ok(())
     })
 }
 
-/// JSON.TYPE key [path]. RESP3 has one more array around the reply.
+/// JSON.TYPE key [path]. For Redis, RESP3 has one more array around the reply.
 pub(super) fn type_of(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let (path, key) = (Path::parse(last_path(args, 2)?)?, cx.key(args, 1));
+    let (path, key) = (parse_path(cx, last_path(args, 2)?)?, cx.key(args, 1));
+    let is_wrapped = reply.is_resp3() && !is_for_valkey(cx);
     let found = document(cx, &key)?.map(|root| select(&path, root)).transpose()?;
-    if reply.is_resp3() {
+    if is_wrapped {
         reply.array(1);
     }
     let write = |value: &Json<'_>, reply: &mut Reply| reply.bulk(value.type_of().name().as_bytes());
@@ -137,17 +151,56 @@ pub(super) fn type_of(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 /// JSON.DEBUG MEMORY key [path]
 pub(super) fn debug_memory(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let (name, key) = (last_path(args, 3)?, cx.key(args, 2));
-    let path = Path::parse(name)?;
-    let found = document(cx, &key)?.map(|root| select(&path, root)).transpose()?;
+    let null_without_key = is_for_valkey(cx);
+    measure(cx, args, null_without_key, reply, |value, _| Ok(value.memory()))
+}
+
+/// JSON.DEBUG FIELDS key [path]: the members and elements at all levels, or 1 for a scalar.
+pub(super) fn debug_fields(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    measure(cx, args, true, reply, |value, budget| match value.is_array() || value.is_object() {
+        true => Ok(extent(value, budget)?.0),
+        false => Ok(1),
+    })
+}
+
+/// JSON.DEBUG DEPTH key
+pub(super) fn debug_depth(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
+    measure(cx, args, true, reply, |value, budget| Ok(extent(value, budget)?.1))
+}
+
+/// Returns how many values lie within a value, and in how many levels. The limit of nesting bounds the recursion.
+fn extent(value: Json<'_>, budget: &mut Budget) -> Result<(usize, usize), json::Error> {
+    budget.read(value.scanned_bytes())?;
+    if !value.is_array() && !value.is_object() {
+        return Ok((0, 0));
+    }
+    value.children().try_fold((0, 0), |(count, levels), child| {
+        extent(child.value, budget).map(|within| (count + 1 + within.0, levels.max(1 + within.1)))
+    })
+}
+
+/// Answers a subcommand of JSON.DEBUG with a number for each match.
+fn measure(
+    cx: &mut Exec,
+    args: Args,
+    null_without_key: bool,
+    reply: &mut Reply,
+    number: fn(Json<'_>, &mut Budget) -> Result<usize, json::Error>,
+) -> Outcome {
+    let (name, key, budget) = (last_path(args, 3)?, cx.key(args, 2), &mut Budget::limited());
+    let path = parse_path(cx, name)?;
+    let root = document(cx, &key)?;
+    budget.allow(root.map_or(0, |root| root.text_len()));
+    let found = root.map(|root| path.select(root, budget)).transpose()?;
     match (found.as_deref(), path.is_legacy()) {
+        (None, _) if null_without_key => reply.null(),
         (None, true) => reply.integer(0),
         (Some([]), true) => return Err(CommandError::no_such_path(name)),
-        (Some([first, ..]), true) => reply.integer(first.memory() as i64),
+        (Some([first, ..]), true) => reply.integer(number(*first, budget)? as i64),
         (found, false) => {
             let found = found.unwrap_or_default();
             reply.array(found.len());
-            found.iter().for_each(|value| reply.integer(value.memory() as i64));
+            found.iter().try_for_each(|value| number(*value, budget).map(|it| reply.integer(it as i64)))?;
         }
     }
     Ok(())
@@ -167,7 +220,14 @@ pub(super) fn debug_help(_: &mut Exec, _: Args, reply: &mut Reply) -> Outcome {
     help::write(
         reply,
         "JSON.DEBUG",
-        &["MEMORY <key> [<path>]", "    Return the bytes that the values at <path> take."],
+        &[
+            "DEPTH <key>",
+            "    Return how deep the values of the document are nested.",
+            "FIELDS <key> [<path>]",
+            "    Return how many values lie within those at <path>.",
+            "MEMORY <key> [<path>]",
+            "    Return the bytes that the values at <path> take.",
+        ],
     );
     Ok(())
 }

@@ -5,15 +5,15 @@
 //! them, so nothing can be added. The replica therefore passes the command on as `jSoN.DEL`, which other servers read as before.
 
 use crate::framework::Exec;
-use json::{Json, Path, Step};
+use json::{Json, Origin, Path, Step};
 use resp::Args;
 
 /// In a stream, a deletion whose name begins in this spelling keeps an emptied document. AOFs depend on it.
 pub const KEEPS_EMPTIED: &[u8] = b"jSoN.";
 
 /// Returns whether a JSON.MSET has the same effect in RedisJSON as here, in every document.
-pub(super) fn is_portable_mset(args: Args<'_>) -> bool {
-    let is_portable = |at| Path::parse(args.get(at)).is_ok_and(|path| path.is_portable());
+pub(super) fn is_portable_mset(args: Args<'_>, origin: Origin) -> bool {
+    let is_portable = |at| Path::parse_from(args.get(at), origin).is_ok_and(|path| path.is_portable());
     (2..args.len()).step_by(3).all(is_portable) && !has_dependent_triples(args)
 }
 

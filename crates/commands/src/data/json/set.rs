@@ -4,7 +4,7 @@
 
 use super::change::{apply, Request};
 use super::portable::{has_dependent_triples, is_portable_mset, log_steps, whole};
-use super::{budget, is, last_path, origin, Outcome};
+use super::{budget, is, last_path, origin, parse_path, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::collection::{Collection, Parts};
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 /// JSON.SET key path value [NX | XX] [FPHA type]: OK, or null if nothing was set.
 pub(super) fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let (path, key) = (Path::parse(args.get(2))?, cx.key(args, 1));
+    let (path, key) = (parse_path(cx, args.get(2))?, cx.key(args, 1));
     let is_set = if path.is_root() {
         let (condition, floats) = options(args)?;
         let value = floats.map(|floats| floats.parse(args.get(3))).transpose()?;
@@ -130,7 +130,7 @@ fn store(spot: Spot<'_>, document: Extension) {
 /// JSON.MERGE key path patch: OK, or null if the path names a member of no object.
 pub(super) fn merge(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ((path, write), key) = (merging(args)?, cx.key(args, 1));
-    let path = Path::parse(path)?;
+    let path = parse_path(cx, path)?;
     let is_merged = match apply(cx, (args, key), (&path, &write), Event::JSON_MERGE)? {
         Some(plan) => has_set(&plan, &path, cx.session.stream.is_some())?,
         None if origin(cx) == Origin::Valkey && matches!(&write, Write::Merge(patch) if patch.removes()) => {
@@ -153,7 +153,7 @@ pub(super) fn merging(args: Args<'_>) -> Request<'_> {
 /// JSON.DEL key [path]: how many values were removed.
 pub(super) fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ((path, write), key) = (deleting(args)?, cx.key(args, 1));
-    let path = Path::parse(path)?;
+    let path = parse_path(cx, path)?;
     let removed = if path.is_root() {
         let spot = cx.keys.open(&key);
         let removed = has_document(spot.entry())? && spot.remove();
@@ -185,7 +185,7 @@ pub(super) fn mset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         budget: budget(is_copy),
         roots: BTreeMap::new(),
         edited: Vec::new(),
-        steps: (cx.effects.wanted && !is_portable_mset(args)).then(BTreeMap::new),
+        steps: (cx.effects.wanted && !is_portable_mset(args, origin(cx))).then(BTreeMap::new),
     };
     let triples = || (1..args.len()).step_by(3);
     if let Err(error) = triples().try_for_each(|at| all.set(cx, args, at)) {
@@ -230,7 +230,7 @@ impl<'a> ManySets<'a> {
     /// Applies the triple whose key is the argument `at`.
     fn set(&mut self, cx: &mut Exec, args: Args<'a>, at: usize) -> Outcome {
         let (key, name, text) = (cx.key(args, at), args.get(at + 1), args.get(at + 2));
-        let path = Path::parse(name)?;
+        let path = parse_path(cx, name)?;
         let is_stored = has_document(cx.keys.find_for_write(&key))?;
         if path.is_root() {
             self.roots.insert(key.bytes, json::parse_document(text)?);

@@ -1,9 +1,9 @@
-//! FT.SEARCH, FT.AGGREGATE with its cursors, FT.HYBRID, FT.INFO and FT._LIST.
+//! FT.SEARCH, FT.AGGREGATE with its cursors, FT.HYBRID, FT.INFO, FT.SYNDUMP and FT._LIST.
 //!
 //! `node` takes the [`Query`] of a command to the cores, and brings what they have told to [`finish`]. In a transaction or a script
 //! one core has all keys and indexes, and does the same at once.
 
-use super::{index_of, Outcome};
+use super::{family, index_of, unknown_index, Outcome};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
@@ -12,7 +12,7 @@ use crate::state::search::{has_all_slots, Cursor, Defined, Query, Reading, Step,
 use crate::state::Session;
 use config::Config;
 use resp::{parse_integer, Args, Reply};
-use search::{Answer, Figures, Hybrid, Request};
+use search::{Answer, Family, Figures, Hybrid, InfoOptions, Request, Status};
 use std::sync::Arc;
 
 /// For how long a cursor waits for its next read at most.
@@ -20,7 +20,7 @@ const LONGEST_IDLE_MS: u64 = 300_000;
 
 pub(super) const AT_ONCE: EveryCore = EveryCore {
     locked: false,
-    check: |cx, args| index_of(cx, args, 1).and_then(|_| check_alone(cx)),
+    check: |cx, args| asked_index(cx, args).and_then(|_| check_alone(cx)),
     visit: answer_here,
     finish,
 };
@@ -41,24 +41,48 @@ pub(super) fn check_alone(cx: &Exec<'_>) -> Outcome {
 
 /// Returns the query of a command whose user may ask the index.
 pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
-    let query = plan(&index_of(cx, args, 1)?, args, &cx.facts.node, cx.config, cx.session, cx.now.unix_ms())?;
+    let (index, asked) = (asked_index(cx, args)?, (args, family(cx.config)));
+    let query = plan(&index, asked, &cx.facts.node, cx.config, cx.session, cx.now.unix_ms())?;
     Ok(Some(query.of_all_shards(cx.facts.routing.as_deref())))
 }
 
+/// Returns the index of a query. Fails also if FT.INFO has wrong options, which matter only for its reply.
+fn asked_index(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Defined> {
+    let index = index_of(cx, args, 1)?;
+    if args.get(0).eq_ignore_ascii_case(b"ft.info") {
+        info_options(cx, args)?;
+    }
+    Ok(index)
+}
+
+fn info_options(cx: &Exec<'_>, args: Args<'_>) -> Outcome<InfoOptions> {
+    Ok(InfoOptions::parse(args.from(2).iter(), cx.config.cluster_enabled())?)
+}
+
+/// Returns the query of a command, whose reply has the form of the family.
 pub(super) fn plan(
     index: &Defined,
-    args: Args<'_>,
+    (args, family): (Args<'_>, Family),
     node: &NodeFacts,
     config: &Config,
     session: &Session,
     now_ms: u64,
 ) -> Outcome<Query> {
     let (is, definition) = (|name: &[u8]| args.get(0).eq_ignore_ascii_case(name), &index.definition);
-    let answer_to =
-        |request| Answer::new(Arc::new(request), session.protocol, node.scale.of(search::PAGE_ROWS));
+    let answer_to = |request: Request| {
+        Answer::new(
+            Arc::new(request.answered_like(family)),
+            session.protocol,
+            node.scale.of(search::PAGE_ROWS),
+        )
+    };
+    // Valkey has only dialect 2. The command says so, since other shards may announce another server. A client's DIALECT comes later and wins.
+    let implied: &[&[u8]] =
+        if family == Family::Valkey && !is(b"ft.hybrid") { &[b"DIALECT", b"2"] } else { &[] };
+    let command = || args.iter().take(3).chain(implied.iter().copied()).chain(args.iter().skip(3));
     let answer = match () {
-        () if is(b"ft.search") => answer_to(Request::search(definition, args.from(1).iter())?),
-        () if is(b"ft.aggregate") => answer_to(Request::aggregate(definition, args.from(1).iter())?),
+        () if is(b"ft.search") => answer_to(Request::search(definition, command().skip(1))?),
+        () if is(b"ft.aggregate") => answer_to(Request::aggregate(definition, command().skip(1))?),
         () if is(b"ft.hybrid") => {
             Answer::hybrid(Hybrid::parse(definition, args.from(1).iter())?, session.protocol)
         }
@@ -66,7 +90,9 @@ pub(super) fn plan(
     };
     let request = Arc::clone(answer.request());
     let until_ms = deadline(Some(&request), config, now_ms);
-    let reading = Box::new(Reading::new(answer, args));
+    let keeps_command = request.cursor().is_some() || !implied.is_empty() && config.cluster_enabled();
+    let kept = if keeps_command { command().map(<[u8]>::to_vec).collect() } else { Vec::new() };
+    let reading = Box::new(Reading::new(answer, kept));
     let task = if request.needs_statistics() { Task::Statistics(request) } else { reading.task() };
     let mut query = Query::new(index, task, until_ms);
     query.reading = Some(reading);
@@ -83,7 +109,14 @@ fn deadline(request: Option<&Request>, config: &Config, now_ms: u64) -> u64 {
 /// Answers the query on the core that has all keys.
 fn answer_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     run_here(visit, args.get(1), gathered, |visit, index| {
-        plan(index, args, &visit.facts.node, visit.config, visit.session, visit.now.unix_ms())
+        plan(
+            index,
+            (args, family(visit.config)),
+            &visit.facts.node,
+            visit.config,
+            visit.session,
+            visit.now.unix_ms(),
+        )
     });
 }
 
@@ -110,8 +143,10 @@ fn run_here(
         return;
     }
     let (catalog, now_ms) = (visit.facts.node.definitions.catalog(), visit.now.unix_ms());
-    let mut query =
-        catalog.find(name).ok_or_else(CommandError::unknown_index).and_then(|index| make(visit, index));
+    let mut query = catalog
+        .find(name)
+        .ok_or_else(|| unknown_index(visit.config, name))
+        .and_then(|index| make(visit, index));
     if let Ok(query) = &mut query {
         let (indexes, budget, keyspace) =
             (&mut visit.facts.indexes, &visit.facts.node.budget, &mut *visit.keyspace);
@@ -121,7 +156,7 @@ fn run_here(
     gathered.query = Some(query);
 }
 
-fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Outcome {
+fn finish(cx: &mut Exec<'_>, args: Args<'_>, gathered: Gathered, reply: &mut Reply) -> Outcome {
     let Query { index, told, reading, cursor, .. } = gathered.query.expect("a core has answered")?;
     let index = index.expect("it asks an index");
     let (cores, mut scanned, mut sum) = (told.len() as f64, None, Figures::default());
@@ -139,7 +174,9 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
         }
     }
     let Some(mut reading) = reading else {
-        search::write_info(&index.definition, &sum, scanned, reply);
+        let status =
+            Status { figures: sum, progress: scanned, cursors: cx.facts.node.cursors.counts(index.id) };
+        search::write_info(&index.definition, &status, info_options(cx, args)?, family(cx.config), reply);
         return Ok(());
     };
     let Some(options) = reading.answer.request().cursor() else {
@@ -152,8 +189,7 @@ fn finish(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply)
         return Ok(());
     }
     let idle_ms = options.max_idle_ms.map_or(LONGEST_IDLE_MS, |asked| asked.min(LONGEST_IDLE_MS));
-    // Clients whose numbers are floating point keep 53 bits.
-    let id = cursor.unwrap_or_else(|| ((cx.random)() >> 12) + 1);
+    let id = cursor.unwrap_or_else(|| node.cursors.new_id((cx.random)()));
     reply.integer(id as i64);
     let kept = Cursor { reading, index: index.id, user: cx.session.user, idle_ms };
     let kept = node.cursors.keep((id, cursor.is_none()), kept, &node.budget, cx.now.unix_ms());
@@ -217,16 +253,24 @@ pub(super) fn delete_cursor(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply
 pub(super) fn list(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Outcome {
     let catalog = cx.facts.node.definitions.catalog();
     let count = if cx.session.db == 0 { catalog.indexes().len() } else { 0 };
-    reply.set(count);
+    match family(cx.config) {
+        Family::Redis => reply.set(count),
+        Family::Valkey => reply.array(count),
+    }
     catalog.indexes().take(count).for_each(|index| reply.bulk(index.definition.name()));
     Ok(())
+}
+
+/// FT.SYNDUMP index
+pub(super) fn list_synonyms(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Outcome {
+    index_of(cx, args, 1).map(|index| index.definition.write_synonyms(reply))
 }
 
 /// FT.ALIASLIST index. As in Redis, an alias does not stand for its index here.
 pub(super) fn list_aliases(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Outcome {
     let name = args.get(1);
     if index_of(cx, args, 1)?.definition.name() != name {
-        return Err(CommandError::unknown_index());
+        return Err(unknown_index(cx.config, name));
     }
     let catalog = cx.facts.node.definitions.catalog();
     let aliases = catalog.aliases().iter().filter(|(_, index)| *index == name);

@@ -1,4 +1,4 @@
-//! FT.CREATE, FT.ALTER, FT.DROPINDEX and the aliases.
+//! FT.CREATE, FT.ALTER, FT.SYNUPDATE, FT.DROPINDEX and the aliases.
 //!
 //! 1. Each is a tour that closes all cores. The visit that logs changes the catalog, and every visit follows it.
 //! 2. A snapshot reads the catalog a moment after its cut, so the stream behind it may repeat what it has. So in a stream these
@@ -7,14 +7,14 @@
 //! 3. FT.DROPINDEX DD first has the cores delete the keys in steps. The tour deletes those that have come meanwhile.
 //! 4. In a cluster, the change of a client is noted for the ledger, and its reply waits until the other nodes have it.
 
-use super::{ask, denial, index_of, permit, Outcome};
+use super::{ask, denial, family, index_of, permit, unknown_index, Outcome};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
 use crate::state::search::{has_all_slots, Catalog, Defined, Query, Room, Step, Task, Told};
 use cluster::{ClusterState, RoutingMap};
 use resp::{Args, Reply};
-use search::Definition;
+use search::{Definition, Family};
 use slot::SlotSet;
 
 /// The most indexes of a node, the most aliases, and the most bytes of an alias.
@@ -31,6 +31,10 @@ pub(super) const CREATE: EveryCore =
     tour(check_create, |visit, args, gathered| change(visit, args, gathered, create));
 pub(super) const ALTER: EveryCore =
     tour(|cx, args| check_index(cx, args, 1), |visit, args, gathered| change(visit, args, gathered, alter));
+pub(super) const SYNONYMS: EveryCore = tour(
+    |cx, args| check_index(cx, args, 1),
+    |visit, args, gathered| change(visit, args, gathered, add_synonyms),
+);
 pub(super) const ALIAS: EveryCore =
     tour(check_alias, |visit, args, gathered| change(visit, args, gathered, alias));
 pub(super) const UNALIAS: EveryCore =
@@ -110,6 +114,15 @@ fn is_stream(visit: &Visit<'_>) -> bool {
     visit.session.stream.is_some()
 }
 
+/// Returns the family whose defaults a definition has. A stream means the same on every node.
+fn family_of_sender(visit: &Visit<'_>) -> Family {
+    if is_stream(visit) {
+        Family::Redis
+    } else {
+        family(visit.config)
+    }
+}
+
 fn as_sent(args: Args<'_>) -> Vec<Vec<u8>> {
     args.iter().map(<[u8]>::to_vec).collect()
 }
@@ -130,25 +143,47 @@ fn check_create(cx: &Exec<'_>, args: Args<'_>) -> Outcome {
 }
 
 fn create(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Vec<Vec<u8>>> {
-    let definition = Definition::parse(args.from(1).iter())?;
+    let definition = Definition::parse_for(family_of_sender(visit), args.from(1).iter())?;
     match catalog.find(definition.name()) {
         _ if is_stream(visit) => {}
-        Some(_) => return Err(CommandError::index_exists()),
+        Some(_) => return Err(CommandError::index_exists(family(visit.config), definition.name())),
         None if catalog.indexes().len() >= MOST => return Err(CommandError::too_many_indexes()),
         None => {}
     }
     // A file does not tell which keys were there before the index, and FT.ALTER indexes all.
     let is_known = visit.facts.replication.loading || catalog.named(definition.name()).is_some();
     let scans = is_known || !definition.skips_initial_scan();
+    let sent = as_sent(args);
+    let logged = if definition.is_spelled_by(&sent[1..]) { sent } else { creation_of(&definition) };
     catalog.put(definition, scans);
-    Ok(as_sent(args))
+    Ok(logged)
+}
+
+fn creation_of(definition: &Definition) -> Vec<Vec<u8>> {
+    [vec![b"FT.CREATE".to_vec()], definition.arguments()].concat()
+}
+
+/// FT.SYNUPDATE index group [SKIPINITIALSCAN] term [term ...]
+fn add_synonyms(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Vec<Vec<u8>>> {
+    let mut logged = as_sent(args);
+    match catalog.find(args.get(1)) {
+        Some(index) => {
+            let definition = index.definition.with_synonyms(args.from(1).iter())?;
+            // A replica may know the alias as that of a later index (rule 2).
+            logged[1] = definition.name().to_vec();
+            catalog.put(definition, true);
+        }
+        None if is_stream(visit) => {}
+        None => return Err(unknown_index(visit.config, args.get(1))),
+    }
+    Ok(logged)
 }
 
 /// FT.ALTER index [SKIPINITIALSCAN] SCHEMA ADD field ...
-fn alter(_: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Vec<Vec<u8>>> {
-    let index = catalog.find(args.get(1)).ok_or_else(CommandError::unknown_index)?;
-    let definition = index.definition.altered(args.from(1).iter())?;
-    let logged = [vec![b"FT.CREATE".to_vec()], definition.arguments()].concat();
+fn alter(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Vec<Vec<u8>>> {
+    let index = catalog.find(args.get(1)).ok_or_else(|| unknown_index(visit.config, args.get(1)))?;
+    let definition = index.definition.altered(family_of_sender(visit), args.from(1).iter())?;
+    let logged = creation_of(&definition);
     catalog.put(definition, true);
     Ok(logged)
 }
@@ -166,7 +201,7 @@ fn alias(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Ve
     let (exists, is_known) = (catalog.named(name).is_some(), catalog.aliases().contains_key(alias));
     match () {
         () if is_stream(visit) => {}
-        () if !exists => return Err(CommandError::unknown_index()),
+        () if !exists => return Err(unknown_index(visit.config, name)),
         () if catalog.named(alias).is_some()
             || is_known && args.get(0).eq_ignore_ascii_case(b"ft.aliasadd") =>
         {
@@ -184,7 +219,7 @@ fn alias(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Ve
 /// FT.ALIASDEL alias
 fn check_unalias(cx: &Exec<'_>, args: Args<'_>) -> Outcome {
     check_index(cx, args, 1).map_err(|error| {
-        if error == CommandError::unknown_index() {
+        if error == unknown_index(cx.config, args.get(1)) {
             CommandError::unknown_alias()
         } else {
             error
@@ -231,7 +266,9 @@ fn drop_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     if visit.logs {
         let found = visit.facts.node.definitions.catalog().find(args.get(1)).cloned();
         gathered.query = match found {
-            Some(index) if !may_drop(visit, args, &index) => Some(Err(CommandError::unknown_index())),
+            Some(index) if !may_drop(visit, args, &index) => {
+                Some(Err(unknown_index(visit.config, args.get(1))))
+            }
             Some(index) => {
                 visit
                     .facts
@@ -241,7 +278,7 @@ fn drop_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
                 Some(Ok(deletion_of(&index)))
             }
             None if is_stream(visit) => None,
-            None => Some(Err(CommandError::unknown_index())),
+            None => Some(Err(unknown_index(visit.config, args.get(1)))),
         };
         let name = match &gathered.query {
             Some(Ok(query)) => query.index.as_ref().map(|index| index.definition.name()),

@@ -37,7 +37,10 @@ pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
     let now_ms = cx.now.unix_ms();
     let mut query = match deletes {
         true => Query::new(index, Task::Delete, u64::MAX),
-        false => ask::plan(index, command, &cx.facts.node, cx.config, cx.session, now_ms)?,
+        // The command names its dialect if that is not the default of Redis.
+        false => {
+            ask::plan(index, (command, search::Family::Redis), &cx.facts.node, cx.config, cx.session, now_ms)?
+        }
     };
     // The node that has asked makes the answer.
     if let Some(reading) = query.reading.take() {

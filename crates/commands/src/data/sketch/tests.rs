@@ -183,7 +183,13 @@ fn a_patch_undoes_a_command_on_a_large_sketch() {
     ] {
         let words: Vec<_> = line.split(' ').collect();
         let (batch, before) = (OwnedBatch::of(&words), payload(&mut node, words[1]));
-        let call = Call { args: batch.args(0), now_ms: 0, is_copy: false, limits: &limits };
+        let call = Call {
+            args: batch.args(0),
+            now_ms: 0,
+            is_copy: false,
+            announced: Default::default(),
+            limits: &limits,
+        };
         let changes =
             Table::standard().find(call.args).and_then(|(_, row)| row.changes).expect("it has them");
         let key = node.with_keys(|keys| keys.locate(words[1].as_bytes()));

@@ -55,6 +55,20 @@ pub(super) const DOCS: &[Doc] = &[
         "Depends on the subcommand",
         "Holds the commands that show how documents are stored.",
     ),
+    doc(
+        "json.debug|depth",
+        "1.0.0",
+        "O(N), N: the values of the document",
+        "Returns how deep the values of a document are nested.",
+    )
+    .args(AT_PATH.split_at(1).0),
+    doc(
+        "json.debug|fields",
+        "1.0.0",
+        "O(N), N: the values within the matches",
+        "Counts the values within those at a path.",
+    )
+    .args(AT_PATH),
     doc("json.debug|help", "1.0.0", "O(1)", "Describes the subcommands."),
     doc("json.debug|memory", "1.0.0", ONE, "Returns the bytes that the values at a path take.").args(AT_PATH),
     doc("json.del", "1.0.0", WITH_REMOVED, "Removes the values at a path.").args(AT_PATH),

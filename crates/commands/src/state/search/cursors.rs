@@ -7,13 +7,16 @@ use super::Definitions;
 use crate::error::CommandError;
 use crate::state::budget::Budget;
 use acl::UserId;
+use search::CursorCounts;
 use std::collections::{BTreeSet, HashMap};
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A node has so many cursors at most, and so many bytes in them.
 const MOST: usize = 1024;
 const MOST_BYTES: usize = 256 << 20;
+/// Ids fit 31 bits, because some programs keep them in an `int`.
+const LARGEST_ID: u64 = (1 << 31) - 1;
 
 /// An answer of which rows are left.
 #[derive(Debug)]
@@ -38,9 +41,31 @@ struct Kept {
 pub struct Cursors {
     all: Mutex<HashMap<u64, Kept>>,
     bytes: AtomicUsize,
+    /// The last id, or 0 before the first one.
+    last: AtomicU64,
 }
 
 impl Cursors {
+    /// Returns an id that no cursor has, not even one that is being read. Ids count up from a `random` start, so that those of
+    /// another node or an earlier process are unlikely to fit.
+    pub(crate) fn new_id(&self, random: u64) -> u64 {
+        let all = self.lock();
+        let last = Some(self.last.load(Relaxed)).filter(|&last| last > 0).unwrap_or(random % LARGEST_ID);
+        let mut id = last % LARGEST_ID + 1;
+        while all.contains_key(&id) {
+            id = id % LARGEST_ID + 1;
+        }
+        self.last.store(id, Relaxed);
+        id
+    }
+
+    /// Counts the cursors for FT.INFO of an index.
+    pub(crate) fn counts(&self, index: u64) -> CursorCounts {
+        let all = self.lock();
+        let of_index = all.values().filter(|kept| kept.cursor.index == index).count() as u64;
+        CursorCounts { all: all.len() as u64, of_index, most: MOST as u64 }
+    }
+
     /// Ends the cursors that have waited for too long, and those whose index is gone.
     pub fn end_idle(&self, definitions: &Definitions, now_ms: u64) {
         if self.bytes.load(Relaxed) > 0 {

@@ -16,12 +16,19 @@ pub struct Defined {
     pub id: u64,
     /// The id that the index had before it gained fields, or its own.
     pub origin: u64,
-    /// What FT.CREATE and FT.ALTER have said.
+    /// What FT.CREATE, FT.ALTER and FT.SYNUPDATE have said. New synonyms leave the id as it is.
     pub definition: Arc<Definition>,
     /// A number that is equal on nodes with this definition.
     pub fingerprint: u64,
     /// Whether the keys that were there before it are indexed, too.
     pub scans: bool,
+}
+
+impl Defined {
+    /// Returns whether this is the same index, with the same synonyms.
+    pub(crate) fn is_same(&self, other: &Defined) -> bool {
+        (self.id, self.fingerprint) == (other.id, other.fingerprint)
+    }
 }
 
 /// All definitions at one moment.
@@ -56,11 +63,18 @@ impl Catalog {
     /// Adds an index, or gives one another definition. An equal definition changes nothing.
     pub(crate) fn put(&mut self, definition: Definition, scans: bool) {
         if self.named(definition.name()).is_none_or(|old| *old.definition != definition) {
-            self.last_id += 1;
             let name = definition.name().to_vec();
             let mut command = Vec::new();
             resp::write_command(&mut command, definition.compared_arguments());
-            let (id, fingerprint) = (self.last_id, xxhash_rust::xxh3::xxh3_64(&command));
+            let fingerprint = xxhash_rust::xxh3::xxh3_64(&command);
+            if let Some(old) =
+                self.indexes.get_mut(&name).filter(|old| definition.indexes_like(&old.definition))
+            {
+                (old.definition, old.fingerprint) = (Arc::new(definition), fingerprint);
+                return;
+            }
+            self.last_id += 1;
+            let id = self.last_id;
             let origin = self
                 .named(&name)
                 .filter(|old| definition.extends(&old.definition))

@@ -106,16 +106,15 @@ pub enum Told {
 pub(crate) struct Reading {
     pub answer: Answer,
     statistics: Option<Arc<Statistics>>,
-    /// The command that has made a cursor, since other nodes get it with each round.
+    /// The command that other nodes get with each round, unless that is the client's present one.
     command: Vec<Vec<u8>>,
     pub held: Held,
 }
 
 impl Reading {
-    /// `args` are those of the command.
-    pub fn new(answer: Answer, args: Args<'_>) -> Reading {
-        let command = answer.request().cursor().map(|_| args.iter().map(<[u8]>::to_vec).collect());
-        Reading { answer, statistics: None, command: command.unwrap_or_default(), held: Held::default() }
+    /// `command` is empty if other nodes get the client's command as it is.
+    pub fn new(answer: Answer, command: Vec<Vec<u8>>) -> Reading {
+        Reading { answer, statistics: None, command, held: Held::default() }
     }
 
     pub fn memory(&self) -> usize {
@@ -124,9 +123,9 @@ impl Reading {
         size_of::<Reading>() + size_of::<Request>() + command + self.answer.memory()
     }
 
-    /// Returns the command that other nodes get for a cursor, or for a search of FT.HYBRID.
+    /// Returns the command that other nodes get in place of the client's.
     fn command(&self) -> Option<&[Vec<u8>]> {
-        self.answer.command().or_else(|| self.answer.request().cursor().map(|_| &self.command[..]))
+        self.answer.command().or_else(|| (!self.command.is_empty()).then_some(&self.command[..]))
     }
 
     /// Returns the task for the round that the answer needs.
@@ -326,9 +325,10 @@ impl Query {
     pub fn end_wave(&mut self, definitions: &Definitions, now_ms: u64) -> Next {
         let Some((_, waves)) = &mut self.waves else { return self.end_round() };
         let is_current = || {
-            let id_of =
-                |index: &Defined| definitions.catalog().named(index.definition.name()).map(|it| it.id);
-            self.index.as_ref().is_none_or(|index| id_of(index) == Some(index.id))
+            let is_kept = |index: &Defined| {
+                definitions.catalog().named(index.definition.name()).is_some_and(|it| it.is_same(index))
+            };
+            self.index.as_ref().is_none_or(is_kept)
         };
         self.told = match waves.end(matches!(self.ask.task, Task::Figures | Task::Statistics(_)), now_ms) {
             After::End(told) => told,

@@ -51,7 +51,9 @@ impl Changes {
     pub(super) fn note(&mut self, before: &Catalog, after: &Catalog, routing: &RoutingMap) {
         self.note_command(routing);
         let differs = |(kind, name): &Thing| match kind {
-            Kind::Index => before.named(name).map(|it| it.id) != after.named(name).map(|it| it.id),
+            Kind::Index => {
+                !before.named(name).zip(after.named(name)).is_some_and(|(old, new)| old.is_same(new))
+            }
             Kind::Alias => before.aliases().get(name) != after.aliases().get(name),
         };
         for thing in before.things().chain(after.things()).filter(differs) {

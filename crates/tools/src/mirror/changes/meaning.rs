@@ -143,6 +143,11 @@ impl<'a> Write<'a> {
         }
     }
 
+    /// Returns whether this is one of the JSON commands.
+    pub fn is_on_json(&self) -> bool {
+        self.row.name.starts_with("json.")
+    }
+
     /// Returns the expiry that the command gives to its keys or their fields. An unknown time is `u64::MAX`.
     pub fn expiry(self) -> Option<(Part, u64)> {
         let time = |at: usize| number(self.args.try_get(at)).unwrap_or(u64::MAX);

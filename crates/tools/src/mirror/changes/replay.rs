@@ -228,7 +228,9 @@ impl Replay<'_> {
 
     fn can_take(&self, place: Place, write: Write<'_>) -> bool {
         let node = &self.target.nodes()[place.node];
-        write.can_be_replayed(self.is_from_ringslot && node.is_ringslot)
+        // Such a node would give some writes of JSON the effect that they have in Valkey.
+        let reads_otherwise = node.announces_valkey() && write.is_on_json();
+        write.can_be_replayed(self.is_from_ringslot && node.is_ringslot && !reads_otherwise)
             && node.limits.allow((0..write.args.len()).map(|at| write.args.get(at).len()))
     }
 

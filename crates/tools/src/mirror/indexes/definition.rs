@@ -26,7 +26,7 @@ pub fn arguments(info: &Response) -> Result<Vec<Vec<u8>>, String> {
     let fields = fields(&mut info, key_type == b"HASH")?;
     let language = definition.text("DEFAULT_LANGUAGE")?.or(info.text("LANGUAGE")?);
     let language = language.map(|name| name.to_ascii_lowercase()).filter(|name| name != b"english");
-    check_tokenizer(&mut info, language.is_none())?;
+    let tokenizer = tokenizer(&mut info, language.is_none())?;
 
     let mut out = option("ON", Some(key_type));
     let prefixes = definition.texts("PREFIXES")?.ok_or_else(|| missing("PREFIXES"))?;
@@ -42,6 +42,7 @@ pub fn arguments(info: &Response) -> Result<Vec<Vec<u8>>, String> {
     definition.finish()?;
     out.extend(flags(&mut info, &fields)?);
     out.extend(stop_words(&mut info)?);
+    out.extend(tokenizer);
     out.push("SCHEMA".into());
     out.extend(fields.into_iter().flat_map(Field::into_arguments));
     Ok(out)
@@ -50,23 +51,28 @@ pub fn arguments(info: &Response) -> Result<Vec<Vec<u8>>, String> {
 fn fields(info: &mut Settings<'_>, is_hash: bool) -> Result<Vec<Field>, String> {
     let Some(Response::Array(fields)) = info.take("ATTRIBUTES") else { return Err(missing("ATTRIBUTES")) };
     let mut fields = fields.iter().map(|field| Field::read(field, is_hash)).collect::<Result<Vec<_>, _>>()?;
-    // Only valkey-search has this statistic, and it promises no order of the fields.
-    if info.take("BACKFILL_IN_PROGRESS").is_some() {
+    // valkey-search promises no order of the fields.
+    if is_valkey_search(info) {
         fields.sort();
     }
     Ok(fields)
 }
 
-/// Refuses the options for words that only valkey-search has. The default punctuation is documented only for English.
-fn check_tokenizer(info: &mut Settings<'_>, is_english: bool) -> Result<(), String> {
-    let is_custom = |given: Vec<u8>| BTreeSet::from_iter(&given) != BTreeSet::from_iter(PUNCTUATION);
-    if is_english && info.text("PUNCTUATION")?.is_some_and(is_custom) {
-        return Err("only valkey-search has the option PUNCTUATION".into());
-    }
-    match info.number("MIN_STEM_SIZE", 4.0)? {
-        Some(_) => Err("only valkey-search has the option MINSTEMSIZE".into()),
-        None => Ok(()),
-    }
+/// Returns the options for words that Redis lacks. The default punctuation is documented only for English.
+fn tokenizer(info: &mut Settings<'_>, is_english: bool) -> Result<Vec<Vec<u8>>, String> {
+    let is_custom = |given: &Vec<u8>| BTreeSet::from_iter(given) != BTreeSet::from_iter(PUNCTUATION);
+    // Ringslot has one default for all languages.
+    let has_default = is_english || !is_valkey_search(info);
+    let given = info.text("PUNCTUATION")?.filter(|given| has_default && is_custom(given));
+    // Servers tell the signs in different orders, and a backslash is no choice.
+    let signs =
+        given.map(|given| BTreeSet::from_iter(given).into_iter().filter(|&sign| sign != b'\\').collect());
+    Ok([option("PUNCTUATION", signs), option("MINSTEMSIZE", info.number("MIN_STEM_SIZE", 4.0)?)].concat())
+}
+
+/// Ringslot has the statistics of both families if it announces Valkey.
+fn is_valkey_search(info: &Settings<'_>) -> bool {
+    info.has("BACKFILL_IN_PROGRESS") && !info.has("MAX_DOC_ID")
 }
 
 fn flags(info: &mut Settings<'_>, fields: &[Field]) -> Result<BTreeSet<Vec<u8>>, String> {

@@ -42,6 +42,11 @@ impl<'a> Settings<'a> {
         }
     }
 
+    /// Returns whether an entry is left.
+    pub fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
     /// Takes an entry.
     pub fn take(&mut self, name: &str) -> Option<&'a Response> {
         self.0.remove(name)

@@ -29,6 +29,7 @@ fn read_from(list: &str, info: &str, aliases: &str) -> Result<Vec<Index>, String
         [b"FT._LIST"] => reply(list),
         [b"FT.INFO", b"books"] => reply(info),
         [b"FT.ALIASLIST", b"books"] => reply(aliases),
+        [b"FT.SYNDUMP", b"books"] => reply("-ERR unknown command"),
         _ => panic!("{command:?}"),
     };
     read(&mut call).map(|indexes| indexes.into_values().collect())
@@ -92,8 +93,6 @@ fn what_cannot_be_expressed_is_refused_with_index_and_reason() {
         (field("TEXT WEIGHT 1 NOVEL"), "NOVEL"),
         (field("TEXT WEIGHT heavy"), "WEIGHT"),
         (field("COLOUR"), "COLOUR"),
-        (format!("{PLAIN} {TAG} punctuation ,."), "PUNCTUATION"),
-        (format!("{PLAIN} {TAG} min_stem_size :6"), "MINSTEMSIZE"),
         (format!("index_definition [ key_type HASH prefixes [ ] novel 1 ] {TAG}"), "NOVEL"),
         (format!("{PLAIN} fields [ [ title type TEXT ] ]"), "ATTRIBUTES"),
     ] {
@@ -125,11 +124,21 @@ fn only_missing_commands_and_dropped_indexes_are_no_errors() {
 
 #[test]
 fn a_copy_may_differ_in_what_its_server_hides_or_adds() {
-    let index = |text: &str| Index { arguments: text.split(' ').map(Vec::from).collect(), aliases: None };
+    let index = |text: &str| Index {
+        arguments: text.split(' ').map(Vec::from).collect(),
+        aliases: None,
+        synonyms: Default::default(),
+    };
     let original = index("ON JSON SCHEMA $.v AS v VECTOR HNSW 4 DIM 3 EF_RUNTIME 50 $.g AS g TAG SORTABLE");
     let copy = "ON JSON SCHEMA $.g AS g TAG SEPARATOR , SORTABLE UNF $.v AS v VECTOR HNSW 2 DIM 3";
     assert!(original.resembles(&index(copy)));
     for (from, to) in [("DIM 3", "DIM 4"), ("AS g", "AS h"), (",", ";"), ("SCHEMA", "PREFIX 1 a SCHEMA")] {
         assert!(!original.resembles(&index(&copy.replace(from, to))), "{to}");
     }
+}
+
+#[test]
+fn the_options_for_words_of_valkey_search_are_carried() {
+    let told = arguments(&format!("{PLAIN} {TAG} backfill_in_progress 0 punctuation .,. min_stem_size :6"));
+    assert!(told.contains("PUNCTUATION ,. MINSTEMSIZE 6 SCHEMA"), "{told}");
 }

@@ -397,6 +397,11 @@ fn read_node(connection: &mut Connection, is_cluster: bool, moving: &mut SlotSet
 }
 
 impl Node {
+    /// Returns whether the node is Valkey, or a Ringslot that answers like it.
+    pub fn announces_valkey(&self) -> bool {
+        self.info.text("server_name") == "valkey"
+    }
+
     /// Returns the name of the process that has sent an INFO.
     pub fn id_of(address: &Address, info: &Info) -> String {
         match info.text("run_id") {
