@@ -37,7 +37,7 @@ pub fn check(input: &[u8]) {
         match kind {
             b'c' => both = nodes(&args).unwrap_or(both),
             b'l' => {
-                if let Ok(altered) = both[0].definition.altered(slices(&args)) {
+                if let Ok(altered) = both[0].definition.altered(search::Family::Valkey, slices(&args)) {
                     both = nodes(&altered.arguments()).expect("an altered definition is valid");
                     assert_eq!(*both[0].definition, altered);
                 }

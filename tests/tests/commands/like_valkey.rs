@@ -47,7 +47,7 @@ fn search_answers_with_arrays_and_the_errors_of_valkey() {
             ("FT.SEARCH i @u:{$u} PARAMS 2 u ada NOCONTENT ALLSHARDS CONSISTENT", "[:1 a]"),
             ("FT.SEARCH i @u:{$u} PARAMS 2 u ada NOCONTENT DIALECT 1", "[:0]"),
             (
-                "FT.SEARCH i @u:{ada}=>[KNN\t1\t@v\t$v] PARAMS 2 v c RETURN 1 __v_score",
+                "FT.SEARCH i @u:{ada}=>[KNN\t1\t@v\t$v] PARAMS 2 v c RETURN 3 __v_score AS score",
                 "[:1 a [__v_score 4]]",
             ),
             ("FT.SEARCH i * SORTBY n WITHSORTKEYS", "[:1 a #3 [n 3 u ada v a]]"),

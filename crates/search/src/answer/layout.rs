@@ -23,6 +23,8 @@ pub(crate) struct Hits {
     /// Redis marks a number as a string if it returns the whole hash.
     pub sort_key_is_text: bool,
     pub has_content: bool,
+    /// Each name that RETURN gives to a distance, with the name in the query. Valkey writes the latter.
+    pub distance_names: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
 /// A column that FT.AGGREGATE or FT.HYBRID writes.
@@ -134,7 +136,14 @@ impl Hits {
                 None => reply.null(),
             }
         }
-        if self.has_content {
+        if self.has_content && family == Family::Valkey {
+            reply.array(2 * row.fields.iter().count());
+            for (name, value) in row.fields.iter() {
+                let own_name = self.distance_names.iter().find(|(alias, _)| alias == name);
+                reply.bulk(own_name.map_or(name, |(_, own_name)| own_name));
+                reply.bulk(value);
+            }
+        } else if self.has_content {
             write_content(family, &[], row, reply);
         }
     }

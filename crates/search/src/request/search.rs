@@ -71,7 +71,12 @@ impl Request {
         returned.markup = std::mem::take(&mut search.markup);
         returned.markup.check(definition, &returned)?;
         let payload = definition.payload_field.clone().map_or(Origin::Computed, Origin::Stored);
+        let own_name = |(alias, origin): &(Vec<u8>, Origin)| match origin {
+            Origin::Distance(probe) => Some((alias.clone(), query.probes[*probe].name.clone()?)),
+            _ => None,
+        };
         let hits = Hits {
+            distance_names: returned.listed.iter().filter_map(own_name).collect(),
             score: (search.with_scores && has_hits).then(|| column(Origin::Score)),
             payload: search.with_payloads.then(|| column(payload)),
             sort_key: search.with_sort_keys.then(|| column(sort.map_or(Origin::Computed, |sort| sort.0))),

@@ -57,7 +57,6 @@ pub struct Follower<'a> {
 
 impl<'a> Follower<'a> {
     pub fn new(options: &'a Options, source: Side, target: Side, room: Room, report: Report) -> Follower<'a> {
-        super::family::advice(&source, &target).into_iter().for_each(|advice| report.note(&advice));
         Follower {
             options,
             source,
@@ -119,6 +118,9 @@ impl<'a> Follower<'a> {
             self.marker.lineage.check(source, target)?;
         }
         self.marker.lineage = Lineage::of(source);
+        if let Some(advice) = super::family::advice(source, target) {
+            self.report.note(&advice);
+        }
         Ok(())
     }
 
