@@ -40,6 +40,16 @@ pub const BUILT_IN: &[BuiltIn] = &[
     BuiltIn { name: "vectorset", version: 1, prefixes: &["v"], files: &["vset", "vectorsets"] },
 ];
 
+impl BuiltIn {
+    /// Returns the name by which the clients of the announced server look for the module.
+    pub fn name_for(&self, announced: crate::Announcement) -> &'static str {
+        match (self.name, announced.valkey_version()) {
+            ("ReJSON", Some(_)) => "json",
+            (name, _) => name,
+        }
+    }
+}
+
 /// The beginnings of the names of modules' directives.
 const DIRECTIVES: [&str; 7] = ["json.", "bf.", "search-", "search.", "ts-", "ts.", "vset-"];
 

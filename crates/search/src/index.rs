@@ -139,6 +139,11 @@ impl Index {
         self.measure();
     }
 
+    /// Takes a definition that [indexes like](Definition::indexes_like) the present one, so that queries know it by its address.
+    pub fn adopt(&mut self, definition: &Arc<Definition>) {
+        self.definition = Arc::clone(definition);
+    }
+
     /// Returns whether the index has no document, not even a hidden one.
     pub fn is_empty(&self) -> bool {
         self.table.all().len() == 0

@@ -26,6 +26,7 @@ pub const FIELDS: Limit = Limit { most: 1000, what: "fields" };
 pub const TEXT_FIELDS: Limit = Limit { most: 128, what: "TEXT fields" };
 /// Every changed key is compared with each.
 pub const PREFIXES: Limit = Limit { most: 1000, what: "prefixes" };
+/// FT.SYNDUMP repeats the name for each term.
 pub const GROUP_NAME_BYTES: Limit = Limit { most: 256, what: "bytes in the name of a group of synonyms" };
 /// A document is indexed in one go.
 pub const DOCUMENT_VALUES: Limit = Limit { most: 1_000_000, what: "words, tags and numbers in a document" };

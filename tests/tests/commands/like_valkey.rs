@@ -95,6 +95,7 @@ fn json_is_read_as_in_valkey() {
             ("JSON.DEL d $..", "ERR invalid JSONPath at position 4"),
         ],
     );
+    assert!(call(&mut client, "INFO modules").text().contains("module:name=json,"));
 }
 
 #[test]

@@ -77,6 +77,22 @@ fn an_index_stays_if_the_backup_has_another_under_the_name_of_its_alias() {
     assert_eq!(names, ["books", "later"]);
 }
 
+#[test]
+fn an_index_keeps_its_synonyms_and_its_tags_on_a_node_that_announces_valkey() {
+    let (server, dir) = (Setup::subject(1).start(), TempDir::new("backup"));
+    let (mut client, backup) = (server.client(), dir.path().join("backup"));
+    client.call(&["FT.CREATE", "notes", "ON", "JSON", "SCHEMA", "$.t", "AS", "t", "TAG", "$.w", "TEXT"]).ok();
+    client.call(&["FT.SYNUPDATE", "notes", "group", "big", "large"]).ok();
+    client.call(&["JSON.SET", "note", "$", r#"{"t":"a,b","w":"big"}"#]).ok();
+    run_ok(&["backup", "--from", &address(&server), "--to", text(&backup)]);
+    client.call(&["FLUSHALL"]).ok();
+    crate::commands::like_valkey::announce_valkey(&mut client);
+    run_ok(&["restore", "--from", text(&backup), "--to", &address(&server)]);
+    let totals = ["large", "@t:{a,b}", "@t:{a}"]
+        .map(|query| crate::commands::search::total(&mut client, "notes", query));
+    assert_eq!(totals, [1, 1, 0]);
+}
+
 /// Returns which of the keys are on any of the servers. Panics if a server has a key twice or one that is not its own.
 fn present(servers: &[Server], keys: usize) -> Vec<bool> {
     let mut found = vec![false; keys];

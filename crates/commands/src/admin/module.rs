@@ -29,12 +29,12 @@ pub const TABLE: &[Command] = &[Command::container(
 )];
 
 /// MODULE LIST
-fn list(_: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
+fn list(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     reply.array(BUILT_IN.len());
     for module in BUILT_IN {
         reply.map(4);
         reply.bulk(b"name");
-        reply.bulk(module.name.as_bytes());
+        reply.bulk(module.name_for(cx.config.announce_server()).as_bytes());
         reply.bulk(b"ver");
         reply.integer(module.version.into());
         reply.bulk(b"path");

@@ -705,9 +705,10 @@ fn commandstats(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
     }
 }
 
-fn modules(report: &mut Report, _: &Exec<'_>, _: &Totals) {
+fn modules(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.section("Modules");
-    for config::modules::BuiltIn { name, version, .. } in config::modules::BUILT_IN {
+    for module in config::modules::BUILT_IN {
+        let (name, version) = (module.name_for(cx.config.announce_server()), module.version);
         report.field(
             "module",
             format!("name={name},ver={version},api=1,filters=0,usedby=[],using=[],options=[]"),

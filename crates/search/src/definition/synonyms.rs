@@ -3,15 +3,39 @@
 use crate::error::{Error, Result};
 use crate::text;
 use resp::Reply;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-type Sets = BTreeMap<Vec<u8>, BTreeSet<Vec<u8>>>;
+/// Each FT.SYNUPDATE copies the groups, so they share their texts.
+type Text = Arc<[u8]>;
 
 /// Groups of terms that stand for each other. A term is in lower case, and may be in several groups.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Synonyms {
-    terms_by_group: Sets,
-    groups_by_term: Sets,
+    /// Each group with each of its terms.
+    by_group: BTreeSet<(Text, Text)>,
+    /// The same pairs, with the term first.
+    by_term: BTreeSet<(Text, Text)>,
+}
+
+/// Returns what is paired with a text.
+fn paired_with(pairs: &BTreeSet<(Text, Text)>, first: Text) -> impl Iterator<Item = &Text> {
+    pairs
+        .range((first.clone(), Text::default())..)
+        .take_while(move |pair| pair.0 == first)
+        .map(|pair| &pair.1)
+}
+
+/// Returns each text that comes first in some pairs, with what it is paired with.
+fn lists(pairs: &BTreeSet<(Text, Text)>) -> Vec<(&[u8], Vec<&[u8]>)> {
+    let mut lists: Vec<(&[u8], Vec<&[u8]>)> = Vec::new();
+    for (first, second) in pairs {
+        match lists.last_mut() {
+            Some((last, list)) if *last == &first[..] => list.push(second),
+            _ => lists.push((first, vec![second])),
+        }
+    }
+    lists
 }
 
 impl Synonyms {
@@ -20,36 +44,41 @@ impl Synonyms {
         if terms.is_empty() {
             return Err(Error::new("A group of synonyms needs a term"));
         }
-        // Each term has a copy of the name.
         crate::limits::GROUP_NAME_BYTES.check(group.len())?;
+        let group = Text::from(group);
         for term in terms {
             let mut term = term.to_vec();
             text::lower(&mut term);
-            self.groups_by_term.entry(term.clone()).or_default().insert(group.to_vec());
-            self.terms_by_group.entry(group.to_vec()).or_default().insert(term);
+            let term = Text::from(term);
+            self.by_term.insert((term.clone(), group.clone()));
+            self.by_group.insert((group.clone(), term));
         }
         Ok(())
     }
 
-    /// Returns the other terms of all groups that have this word.
-    pub fn of(&self, word: &[u8]) -> BTreeSet<&[u8]> {
-        let groups = self.groups_by_term.get(word).into_iter().flatten();
-        let terms = groups.flat_map(|group| &self.terms_by_group[group]);
-        terms.map(Vec::as_slice).filter(|term| *term != word).collect()
+    pub fn is_empty(&self) -> bool {
+        self.by_term.is_empty()
+    }
+
+    /// Returns the terms of each group that has this word, also the word itself.
+    pub fn of(&self, word: &[u8]) -> impl Iterator<Item = &[u8]> {
+        let groups = paired_with(&self.by_term, word.into());
+        groups.flat_map(|group| paired_with(&self.by_group, group.clone())).map(|term| &term[..])
     }
 
     /// Appends `SYNONYMS group count term ...` for each group.
     pub fn write_arguments(&self, out: &mut Vec<Vec<u8>>) {
-        for (group, terms) in &self.terms_by_group {
-            out.extend(["SYNONYMS".into(), group.clone(), terms.len().to_string().into()]);
-            out.extend(terms.iter().cloned());
+        for (group, terms) in lists(&self.by_group) {
+            out.extend(["SYNONYMS".into(), group.to_vec(), terms.len().to_string().into()]);
+            out.extend(terms.into_iter().map(Vec::from));
         }
     }
 
     /// Writes each term with its groups.
     pub fn write(&self, reply: &mut Reply) {
-        reply.map(self.groups_by_term.len());
-        for (term, groups) in &self.groups_by_term {
+        let terms = lists(&self.by_term);
+        reply.map(terms.len());
+        for (term, groups) in terms {
             reply.bulk(term);
             reply.array(groups.len());
             groups.iter().for_each(|group| reply.bulk(group));

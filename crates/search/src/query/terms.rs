@@ -7,6 +7,7 @@ use super::scanner::Parser;
 use super::{Expansion, Fields, Id, Node};
 use crate::error::Result;
 use crate::text::{self, Language, Pattern};
+use std::collections::BTreeSet;
 
 /// A word of the query or the value of a parameter, in lower case.
 pub struct Term {
@@ -75,9 +76,13 @@ impl Parser<'_> {
 
     /// Adds a clause for each synonym of a word. One of several words is a phrase.
     fn add_synonyms(&mut self, word: &[u8], fields: Fields, clauses: &mut Vec<Id>) -> Result<()> {
-        let definition = self.definition;
+        let (definition, mut seen) = (self.definition, BTreeSet::from([word]));
         for synonym in definition.synonyms.of(word) {
-            self.count_bytes(synonym.len())?;
+            // Repeated terms count, too, which bounds the work for a word that is in many groups.
+            self.count_bytes(1 + synonym.len())?;
+            if !seen.insert(synonym) {
+                continue;
+            }
             let mut words = Vec::new();
             definition
                 .splitter(self.settings.language)
@@ -97,7 +102,7 @@ impl Parser<'_> {
                 });
                 let stems = pieces.len() == 1 && self.settings.expansion == Expansion::All;
                 let mut either = Vec::from_iter(self.words(pieces, fields, stems)?);
-                if self.settings.expansion != Expansion::Nothing {
+                if self.settings.expansion != Expansion::Nothing && !self.definition.synonyms.is_empty() {
                     self.add_synonyms(&word, fields, &mut either)?;
                 }
                 return self.join(either, Node::Or);

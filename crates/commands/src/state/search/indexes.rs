@@ -160,7 +160,8 @@ impl Indexes {
         let here = self.borrowed | if self.is_lent { 0 } else { keyspace.slices() };
         for slice in ones(if defined.is_empty() { self.indexed } else { here }) {
             let all = &mut self.of_slice(slice).all;
-            if !all.iter().map(|local| local.id).eq(defined.iter().map(|defined| defined.id)) {
+            let held = all.iter().map(|local| (local.id, Arc::as_ptr(local.index.definition())));
+            if !held.eq(defined.iter().map(|defined| (defined.id, Arc::as_ptr(&defined.definition)))) {
                 let mut old: BTreeMap<u64, Local> =
                     all.drain(..).map(|local| (local.origin, local)).collect();
                 all.extend(defined.iter().map(|defined| match old.remove(&defined.origin) {

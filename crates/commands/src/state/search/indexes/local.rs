@@ -75,9 +75,10 @@ impl Local {
         }
     }
 
-    /// Takes a definition of the same origin, which may have further fields.
+    /// Takes a definition of the same origin, which may have further fields or other synonyms.
     pub(super) fn follow(mut self, defined: &Defined) -> Local {
         if self.id == defined.id {
+            self.index.adopt(&defined.definition);
             return self;
         }
         let before = self.index.definition();
