@@ -339,7 +339,11 @@ fn the_arguments_tell_whether_an_mset_is_the_same_in_redis_json() {
         ("JSON.MSET d $[ 1", false),
     ] {
         let batch = resp::OwnedBatch::of(&line.split(' ').collect::<Vec<_>>());
-        assert_eq!(super::portable::is_portable_mset(batch.args(0)), expected, "{line}");
+        assert_eq!(
+            super::portable::is_portable_mset(batch.args(0), json::Origin::Ringslot),
+            expected,
+            "{line}"
+        );
     }
 }
 
