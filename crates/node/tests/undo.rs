@@ -174,7 +174,13 @@ fn no_patch_takes_much_of_the_memory_of_its_value() {
         (&format!("hdel h{}", " long".repeat(100)), false),
     ] {
         let command = OwnedBatch::of(&line.split(' ').collect::<Vec<_>>());
-        let call = Call { args: command.args(0), now_ms: 1, is_copy: false, limits: &limits };
+        let call = Call {
+            args: command.args(0),
+            now_ms: 1,
+            is_copy: false,
+            announced: Default::default(),
+            limits: &limits,
+        };
         let changes =
             Table::standard().find(call.args).and_then(|(_, row)| row.changes).expect("its row has them");
         let entry =
