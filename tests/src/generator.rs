@@ -12,6 +12,7 @@
 //! 5. The groups of a [`Family`] have only commands and options which that family has. They make their own data, so they
 //!    can run without the other groups, whose replies differ from those of Redis 7.2 in newer servers.
 
+mod array;
 mod bits;
 mod fields;
 mod geo;
@@ -92,6 +93,10 @@ pub enum Group {
     Fields(Family),
     /// What Redis 8 has added for streams.
     Queues,
+    /// The arrays of Redis 8.8, with low indexes.
+    Arrays,
+    /// The same with any indexes. DEBUG DIGEST of Redis visits each index, and never ends with these.
+    SparseArrays,
 }
 
 /// The servers that have come after Redis 7.2.
@@ -114,8 +119,8 @@ impl Family {
 
     /// Returns the groups of the commands that this family has and Redis 7.2 has not.
     pub fn groups(self) -> Vec<Group> {
-        let queues = (self == Family::Redis).then_some(Group::Queues);
-        [Group::Values(self), Group::Fields(self)].into_iter().chain(queues).collect()
+        let own = [Group::Queues, Group::Arrays].into_iter().filter(|_| self == Family::Redis);
+        [Group::Values(self), Group::Fields(self)].into_iter().chain(own).collect()
     }
 }
 
@@ -341,6 +346,8 @@ impl Generator {
             Group::Values(family) => self.values_command(family, k),
             Group::Fields(family) => self.fields_command(family, k),
             Group::Queues => self.queues_command(k),
+            Group::Arrays => self.array_command(false, k),
+            Group::SparseArrays => self.array_command(true, k),
         }
     }
 
@@ -361,7 +368,8 @@ impl Generator {
             &["p1", "p2", "{t}p1", "{t}p2"],
             &["a", "b", "{t}1", "{t}2"],
         ];
-        let keys = *self.random.pick(kinds);
+        let has_arrays = self.groups.iter().any(|group| matches!(group, Group::Arrays | Group::SparseArrays));
+        let keys = if has_arrays && self.random.one_in(2) { array::ARRAYS } else { *self.random.pick(kinds) };
         let time = self.one_of(&["0", "0", "0", "100000000", "-1", "x"]);
         let mut options: Vec<Args> = Vec::new();
         if !self.random.one_in(4) {

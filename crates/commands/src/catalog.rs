@@ -31,6 +31,7 @@ const FAMILIES: &[&[Command]] = &[
     data::sorted_set::TABLE,
     data::stream::TABLE,
     data::geo::TABLE,
+    data::array::TABLE,
     data::json::TABLE,
     data::sketch::TABLE,
     data::search::TABLE,

@@ -1,5 +1,6 @@
 //! The commands on keys and their values: a file for each type of data, and for each group of commands on keys of any type.
 
+pub(crate) mod array;
 pub(crate) mod bitmap;
 pub(crate) mod dump;
 pub(crate) mod expire;

@@ -13,6 +13,7 @@
 //! those of connections, the server and the cluster. The texts of protocol errors are in `resp`.
 
 mod access;
+mod array;
 mod bitmap;
 mod blocking;
 mod dump;
@@ -38,6 +39,7 @@ mod tracking;
 mod vector_set;
 
 pub use access::{Denial, Way};
+pub(crate) use array::ArrayError;
 pub use persistence::DiskFault;
 pub(crate) use vector_set::VectorError;
 

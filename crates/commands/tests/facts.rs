@@ -87,6 +87,7 @@ const WHOLE: &[&str] = &[
     "hyperloglog",
     "geo",
     "pubsub",
+    "array",
 ];
 
 /// Groups of which some commands are built.
@@ -256,7 +257,7 @@ fn only_the_listed_groups_are_built() {
     let table = Table::standard();
     for (name, facts) in facts() {
         let is_later = facts.get("only_in").is_some_and(Value::is_string);
-        let is_ours = !is_later || LATER.contains(&name.as_str());
+        let is_ours = !is_later || facts["group"] == "array" || LATER.contains(&name.as_str());
         let built = match name.split_once(' ') {
             None => table.find_name(name.as_bytes()).is_some(),
             Some((container, sub)) => table

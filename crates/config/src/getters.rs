@@ -470,6 +470,12 @@ impl Config {
         zset_max_listpack_entries: u64 = ZsetMaxListpackEntries;
         /// A sorted set with a longer member than this is stored as a skip list.
         zset_max_listpack_value: u64 = ZsetMaxListpackValue;
+        /// How many indexes ARINFO counts as one slice of an array.
+        array_slice_size: u64 = ArraySliceSize;
+        /// ARINFO calls a slice with at most so many elements sparse.
+        array_sparse_kmax: u64 = ArraySparseKmax;
+        /// Has no effect, but has to be below `array-sparse-kmax`.
+        array_sparse_kmin: u64 = ArraySparseKmin;
         /// How many bytes one node of a stream may have; 0 means no limit.
         stream_node_max_bytes: u64 = StreamNodeMaxBytes;
         /// How many entries one node of a stream may have; 0 means no limit.

@@ -175,11 +175,31 @@ impl Config {
                 changed.0.push(id);
             }
         }
+        if let Some((id, why)) = changed.iter().find_map(|id| Some((id, next.array_fault(id)?))) {
+            return Err(SetError::Failed { name: id.name().to_string(), why: why.to_string() });
+        }
         if let (Some(why), Some(id)) = (next.contradiction(), changed.iter().next()) {
             return Err(SetError::Failed { name: id.name().to_string(), why: why.to_string() });
         }
         *self = next;
         Ok(changed)
+    }
+
+    /// Returns why CONFIG SET of Redis refuses this directive of arrays. A file may have such values, since they do no harm here.
+    fn array_fault(&self, id: Id) -> Option<&'static str> {
+        let is_ordered = self.array_sparse_kmax() == 0 || self.array_sparse_kmin() < self.array_sparse_kmax();
+        match id {
+            Id::ArraySliceSize if !self.array_slice_size().is_power_of_two() => {
+                Some("array-slice-size must be a power of two")
+            }
+            Id::ArraySparseKmin if !is_ordered => {
+                Some("array-sparse-kmin must be less than array-sparse-kmax")
+            }
+            Id::ArraySparseKmax if !is_ordered => {
+                Some("array-sparse-kmax must be greater than array-sparse-kmin when non-zero")
+            }
+            _ => None,
+        }
     }
 
     /// Returns why the values cannot hold together, if they cannot.

@@ -327,8 +327,8 @@ table! {
 
     // Redis 8 only.
     AofLoadCorruptTailMaxSize => integer("aof-load-corrupt-tail-max-size", 0, I64_MAX, 0).missing("a limit for cutting off a damaged end of the AOF"),
-    ArraySliceSize => integer("array-slice-size", 256, 65536, 4096),
-    ArraySparseKmax => integer("array-sparse-kmax", 0, 256, 10),
+    ArraySliceSize => integer("array-slice-size", 256, 65536, 4096).used(),
+    ArraySparseKmax => integer("array-sparse-kmax", 0, 256, 10).used(),
     ArraySparseKmin => integer("array-sparse-kmin", 0, 256, 5),
     ClusterCompatibilitySampleRatio => integer("cluster-compatibility-sample-ratio", 0, 100, 0).missing("a count of the commands that a cluster would refuse"),
     ClusterSlotMigrationHandoffMaxLagBytes => memory("cluster-slot-migration-handoff-max-lag-bytes", 0, I64_MAX, 1048576),
@@ -453,7 +453,7 @@ impl Id {
         }
         match (self, value) {
             (Id::NotifyKeyspaceEvents, Value::Events(bits)) if bits & events::MISSING != 0 => {
-                Some(("the event classes 'aSTIV'", Value::Events(bits & !events::MISSING)))
+                Some(("the event classes 'STIV'", Value::Events(bits & !events::MISSING)))
             }
             _ => None,
         }

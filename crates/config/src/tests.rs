@@ -288,7 +288,7 @@ fn set_takes_the_units_and_spellings_of_redis() {
         ("save", "900 1 300 10", "900 1 300 10"),
         ("bind", "", ""),
         ("bind", "127.0.0.1 -::1", "127.0.0.1 -::1"),
-        ("notify-keyspace-events", "g$lszhxetdKEm", "AKEm"),
+        ("notify-keyspace-events", "g$lszhxetdaKEm", "AKEm"),
         ("notify-keyspace-events", "Eg$", "g$E"),
         (
             "client-output-buffer-limit",
@@ -513,7 +513,7 @@ fn what_is_not_built_is_refused_and_in_a_file_told() {
 fn a_value_that_is_not_built_is_refused_and_in_a_file_replaced_by_the_nearest() {
     let by_client = SetContext { refuse_missing: true, ..SetContext::default() };
     for (name, value, instead) in
-        [("notify-keyspace-events", "AocKEaSTIV", "AocKE"), ("notify-keyspace-events", "xEV", "xE")]
+        [("notify-keyspace-events", "AocKESTIV", "AocKE"), ("notify-keyspace-events", "xEV", "xE")]
     {
         let error = Config::default().set(&[(name, value)], by_client).expect_err(name).to_string();
         assert!(error.contains("Ringslot does not have"), "{error}");

@@ -107,11 +107,13 @@ pub mod events {
     pub const NEW: u32 = 1 << 14; // n
     pub const OVERWRITTEN: u32 = 1 << 15; // o
     pub const TYPE_CHANGED: u32 = 1 << 16; // c
+    pub const ARRAY: u32 = 1 << 17; // a
     /// `A`: all classes except `m`, `n`, `o` and `c`.
-    pub const ALL: u32 = GENERIC | STRING | LIST | SET | HASH | ZSET | EXPIRED | EVICTED | STREAM | MODULE;
+    pub const ALL: u32 =
+        GENERIC | STRING | LIST | SET | HASH | ZSET | EXPIRED | EVICTED | STREAM | MODULE | ARRAY;
 
     /// The classes in the order in which they are shown: first those that `A` covers, then `OTHERS`.
-    pub(super) const COVERED: [(u8, u32); 10] = [
+    pub(super) const COVERED: [(u8, u32); 11] = [
         (b'g', GENERIC),
         (b'$', STRING),
         (b'l', LIST),
@@ -122,23 +124,23 @@ pub mod events {
         (b'e', EVICTED),
         (b't', STREAM),
         (b'd', MODULE),
+        (b'a', ARRAY),
     ];
-    pub(super) const OTHERS: [(u8, u32); 11] = [
+    pub(super) const OTHERS: [(u8, u32); 10] = [
         (b'n', NEW),
         (b'o', OVERWRITTEN),
         (b'c', TYPE_CHANGED),
         (b'K', KEYSPACE),
         (b'E', KEYEVENT),
         (b'm', KEY_MISS),
-        (b'a', FIRST_MISSING),
-        (b'S', FIRST_MISSING << 1),
-        (b'T', FIRST_MISSING << 2),
-        (b'I', FIRST_MISSING << 3),
-        (b'V', FIRST_MISSING << 4),
+        (b'S', FIRST_MISSING),
+        (b'T', FIRST_MISSING << 1),
+        (b'I', FIRST_MISSING << 2),
+        (b'V', FIRST_MISSING << 3),
     ];
     /// The classes of Redis 8.8 that Ringslot does not have. A file may ask for them, and they are never in force.
-    pub(crate) const MISSING: u32 = 0x1f * FIRST_MISSING;
-    const FIRST_MISSING: u32 = 1 << 17;
+    pub(crate) const MISSING: u32 = 0xf * FIRST_MISSING;
+    const FIRST_MISSING: u32 = 1 << 18;
 }
 
 /// Reads the probability of a filter's false positives.

@@ -200,6 +200,60 @@ impl LongDouble {
         }
         text
     }
+
+    /// Returns the number with 17 significant digits, as C prints it with `%.17Lg`.
+    pub fn to_short_text(self) -> String {
+        const DIGITS: usize = 17;
+        let sign = if self.negative { "-" } else { "" };
+        let (mantissa, exponent) = match self.size {
+            Size::Infinite => return format!("{sign}inf"),
+            Size::Zero => return format!("{sign}0"),
+            Size::Finite { mantissa, exponent } => (mantissa, exponent),
+        };
+        // A factor of 2^-n is one of 5^n, with the point n digits further left.
+        let mut exact = Big::from(u128::from(mantissa));
+        exact.shift_left(exponent.max(0) as usize);
+        (exponent..0).for_each(|_| exact.multiply_add(5, 0));
+        let all = exact.to_digits();
+        let digit = |at: usize| all.get(at).map_or(0, |digit| u64::from(digit - b'0'));
+        let kept = (0..DIGITS).fold(0, |kept, at| kept * 10 + digit(at));
+        let has_more = all.iter().skip(DIGITS + 1).any(|&digit| digit != b'0');
+        let up = digit(DIGITS) > 5 || digit(DIGITS) == 5 && (has_more || kept & 1 == 1);
+        let rounded = (kept + u64::from(up)).to_string();
+        let power = (all.len() + rounded.len() - DIGITS) as i64 - 1 + exponent.min(0);
+        let point = |whole: &str, fraction: &str| match fraction.trim_end_matches('0') {
+            "" => format!("{sign}{whole}"),
+            fraction => format!("{sign}{whole}.{fraction}"),
+        };
+        match power {
+            -4..0 => point("0", &("0".repeat((-power - 1) as usize) + &rounded)),
+            0..17 => point(&rounded[..=power as usize], &rounded[power as usize + 1..]),
+            _ => format!("{}e{power:+03}", point(&rounded[..1], &rounded[1..])),
+        }
+    }
+
+    /// Returns the number without its fraction, if the number is in the range of an `i64`.
+    pub fn truncated(self) -> Option<i64> {
+        let size = match self.size {
+            Size::Zero | Size::Finite { exponent: ..=-64, .. } => 0,
+            Size::Finite { mantissa: u64::MAX, exponent: -1 } if !self.negative => return None,
+            Size::Finite { mantissa, exponent: exponent @ ..=0 } => i128::from(mantissa >> -exponent),
+            _ => return None,
+        };
+        i64::try_from(if self.negative { -size } else { size }).ok()
+    }
+
+    /// Returns the same number as a finite double.
+    pub fn of_finite(number: f64) -> LongDouble {
+        let (fraction, exponent) =
+            (number.to_bits() & ((1 << 52) - 1), (number.to_bits() >> 52 & 0x7ff) as i64);
+        let size = match (fraction, exponent) {
+            (0, 0) => Size::Zero,
+            (_, 0) => round(fraction.into(), -1074, false),
+            _ => round((fraction | 1 << 52).into(), exponent - 1075, false),
+        };
+        LongDouble { negative: number.is_sign_negative(), size }
+    }
 }
 
 impl From<i64> for LongDouble {

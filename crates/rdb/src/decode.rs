@@ -10,6 +10,7 @@
 //!                   \--> String: decode_string.rs --------------/
 //!                   \--> Template: decode_template.rs ----------/
 //!                   \--> Module: module/decode.rs ------------/
+//!                   \--> Array: array.rs ---------------------/
 //!                    \-> blob, read at once --------------------/
 //! ```
 //!
@@ -24,6 +25,7 @@
 //!
 //! Fields of a hash that have expired are read like all others, because only the caller knows the time.
 
+use crate::array::ArrayDecoder;
 use crate::blob;
 use crate::decode_hash::{earliest, hash_of_blob, HashDecoder};
 use crate::decode_stream::StreamDecoder;
@@ -60,6 +62,7 @@ enum State {
     Template(Box<TemplateDecoder>),
     Stream(Box<StreamDecoder>),
     Module(Box<ModuleDecoder>),
+    Array(Box<ArrayDecoder>),
 }
 
 impl Decoder {
@@ -153,6 +156,7 @@ impl Decoder {
             State::Hash(hash) => return Ok(hash.advance(input, limits)?.map(Value::Hash)),
             State::Template(hash) => return Ok(hash.advance(input, limits)?.map(Value::Hash)),
             State::Stream(stream) => return Ok(stream.advance(input, limits)?.map(Value::Stream)),
+            State::Array(array) => return Ok(array.advance(input)?.map(Value::Extension)),
             State::Module(module) => return Ok(module.advance(input)?.map(Value::Extension)),
         }
         Ok(None)
@@ -195,6 +199,7 @@ fn start(kind: u8, input: &mut Reader<'_>, limits: &Limits) -> Result<Begun, Cor
             return Ok(Begun::More(State::Stream(Box::new(StreamDecoder::new(kind)))));
         }
         kind::MODULE => return Ok(Begun::More(State::Module(Box::new(ModuleDecoder::start(input)?)))),
+        kind::ARRAY => return Ok(Begun::More(State::Array(Box::new(ArrayDecoder::start(input)?)))),
         kind::LIST_ZIPLIST => {
             let mut list = Box::<Quicklist>::default();
             ziplist::read(&input.string()?, |item| {

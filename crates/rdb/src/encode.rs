@@ -11,6 +11,7 @@
 //! 3. A step ends after an element or a blob, or inside a long string. Strings that are longer than a step are not
 //!    compressed.
 
+use crate::array::ArrayEncoder;
 use crate::dump::COMMON_VERSION;
 use crate::encode_hash::{self, Times};
 use crate::encode_stream;
@@ -38,6 +39,7 @@ pub struct Encoder {
     writer: Writer,
     /// `None` before the first step of a value.
     walk: Option<Walk>,
+    array: ArrayEncoder,
 }
 
 impl Encoder {
@@ -50,6 +52,7 @@ impl Encoder {
             compresses: true,
             writer: Writer::new(),
             walk: None,
+            array: ArrayEncoder::default(),
         }
     }
 
@@ -87,6 +90,7 @@ impl Encoder {
             ValueRef::Stream(_) if self.with_producers && value.has_producers() => kind::STREAM_4,
             ValueRef::Stream(_) if self.version > COMMON_VERSION => kind::STREAM_3,
             ValueRef::Stream(_) => kind::STREAM_2,
+            ValueRef::Extension(_) if self.version < FIRST_VALKEY_VERSION && value.is_array() => kind::ARRAY,
             ValueRef::Extension(_) => kind::MODULE,
         }
     }
@@ -113,7 +117,8 @@ impl Encoder {
         let at_once = budget.max(STRING_STEP);
         let times = if let ValueRef::Hash(hash) = value { self.times(hash) } else { Times::Absent };
         self.writer.compress_up_to(if self.compresses { at_once } else { 0 });
-        let mut step = Step { kind, times, budget, until, writer: &mut self.writer, into };
+        let mut step =
+            Step { kind, times, budget, until, writer: &mut self.writer, array: &mut self.array, into };
         self.walk.get_or_insert_with(|| step.begin(value, at_once)).step(value, &mut step)
     }
 }
@@ -125,6 +130,7 @@ struct Step<'a> {
     budget: usize,
     until: Until,
     writer: &'a mut Writer,
+    array: &'a mut ArrayEncoder,
     into: &'a mut Vec<u8>,
 }
 
@@ -147,6 +153,10 @@ impl Step<'_> {
             ValueRef::Hash(HashRef::ListpackEx(bytes)) if self.kind == kind::HASH_EXPIRING_LISTPACK => {
                 encode_hash::start(self.times, self.into);
                 bytes
+            }
+            ValueRef::Extension(_) if self.kind == kind::ARRAY => {
+                *self.array = ArrayEncoder::default();
+                return Walk::begin(value).0;
             }
             _ => {
                 let (walk, count) = Walk::begin(value);
@@ -202,6 +212,7 @@ impl Sink for Step<'_> {
     fn module_part(&mut self, part: ModulePart<'_>) {
         let into = &mut *self.into;
         match part {
+            _ if self.kind == kind::ARRAY => self.array.part(part, self.writer, into),
             ModulePart::Integer(number) => {
                 [tag::UNSIGNED, number].into_iter().for_each(|n| write::length(n, into))
             }

@@ -40,7 +40,7 @@ mod writer;
 
 pub use entry_reader::{Content, Entry, EntryReader, EntryRef};
 pub use entry_writer::{
-    holds_producers, write_database, write_family, EntryWriter, Usage, FIELD_EXPIRY, PRODUCERS,
+    holds_producers, write_database, write_family, EntryWriter, Usage, ARRAYS, FIELD_EXPIRY, PRODUCERS,
 };
 pub use inspector::{may_be_end_mark, Inspector, Unreadable, END_MARK};
 pub use item::read_functions;

@@ -13,8 +13,6 @@ pub enum Lack {
     Module(ModuleId),
     /// The value has a type that is here, in a variant whose hash or layout is not known. The text names it.
     Unconfirmed(&'static str),
-    /// The value is a sparse array of Redis 8.8.
-    Array,
     /// The value is a path hash of Valkey 9.2.
     PathHash,
     /// The value is a set of Redis 8.12 with a member that expires.
@@ -35,7 +33,6 @@ impl Lack {
                 Err(Corrupt::Lacking(lack)) => lack,
                 _ => return Ok(None),
             },
-            kind::ARRAY => Lack::Array,
             kind::PATH_HASH => Lack::PathHash,
             kind::BITMAP => Lack::Bitmap,
             kind::RATE_LIMIT => Lack::RateLimit,
@@ -60,7 +57,6 @@ impl fmt::Display for Lack {
             }
             Lack::Unconfirmed(what) => return write!(f, "is {what}, which this server cannot read"),
             Lack::Metadata => return f.write_str("has data of a module that this server does not have"),
-            Lack::Array => "an array",
             Lack::PathHash => "a path hash",
             Lack::ExpiringMembers => "a set whose members expire",
             Lack::Bitmap => "a roaring bitmap",

@@ -6,6 +6,7 @@
 //!     encode   decode    a value, in steps
 //!     walk               the order of a large value's elements, which native snapshots share
 //!     module             the values of further types, such as JSON
+//!     array              one of these types, for which Redis has a format of its own
 //!     write    read      lengths, strings, doubles and times, the parts of values
 //!     dump     crc64     the footer of payloads, and its checksum
 //!     lzf                the compression of strings
@@ -17,6 +18,7 @@
 //! All functions take and return bytes; other crates read files and sockets. The bytes to read may be anything. They
 //! are read or refused ([`Corrupt`]), and never cause a panic.
 
+mod array;
 mod blob;
 pub mod crc64;
 mod decode;

@@ -10,7 +10,7 @@
 use crate::crc64::Checksum;
 use crate::dump::{self, COMMON_VERSION};
 use crate::encode::Encoder;
-use crate::file::PRODUCERS;
+use crate::file::{ARRAYS, PRODUCERS};
 use crate::read::Reader;
 use crate::value::{kind, Value, ValueRef};
 use crate::{Corrupt, Decoder, Family, Limits, FIRST_VALKEY_VERSION};
@@ -74,6 +74,7 @@ fn version_of(kind: u8) -> u16 {
         kind::SET_LISTPACK | kind::STREAM_3 => 11,
         kind::HASH_EXPIRING | kind::HASH_EXPIRING_LISTPACK => 12,
         kind::STREAM_4 => PRODUCERS,
+        kind::ARRAY => ARRAYS,
         kind::HASH_OF_VALKEY => FIRST_VALKEY_VERSION,
         _ => COMMON_VERSION,
     }

@@ -65,6 +65,11 @@ impl ValueRef<'_> {
     pub fn has_producers(self) -> bool {
         matches!(self, ValueRef::Stream(stream) if stream.producers().is_some())
     }
+
+    /// Returns whether this is an array, which only Redis 8.8 and later can read.
+    pub fn is_array(self) -> bool {
+        matches!(self, ValueRef::Extension(value) if value.downcast::<arrays::Array>().is_some())
+    }
 }
 
 /// How many values there are for which a format may need a newer version.

@@ -35,6 +35,14 @@ fn values_are_read_as_those_that_this_server_has() {
             Value::Set(_) => &["a", "b"],
             Value::Hash(hash) if hash.as_ref().next_expiry().is_some() => continue,
             Value::Hash(_) => &["id", "7", "name", "ann"],
+            Value::Extension(array) => {
+                let array = array.downcast::<arrays::Array>().expect("it is an array");
+                let found =
+                    [0, 1, 2, 5].map(|index| array.get(index).map(|one| one.with_bytes(<[u8]>::to_vec)));
+                assert_eq!(found, ["a", "5", "1.5", "b"].map(|one| Some(one.into())));
+                assert_eq!((array.count(), array.cursor()), (4, 6));
+                continue;
+            }
             _ => panic!("there is no other type"),
         };
         assert_eq!(words(&value), expected, "type {}", body[0]);
@@ -155,7 +163,7 @@ fn files_are_read() {
                 (0 | 2, Ok(whole)) => {
                     assert_eq!(found.keys.len(), whole.keys.len());
                     assert!(left_out.is_empty());
-                    assert_eq!(names(&whole.keys), if index == 0 { "xyzABCDEFGH" } else { "A" });
+                    assert_eq!(names(&whole.keys), if index == 0 { "xyzABCDEFGHI" } else { "A" });
                     if index == 0 {
                         assert_eq!(whole.keys[0].contents, whole.keys[1].contents);
                         assert_eq!(whole.keys[0].contents, whole.keys[5].contents);
@@ -166,12 +174,12 @@ fn files_are_read() {
                     assert_eq!(*lack, module());
                     assert_eq!(
                         (left_out.keys(), left_out.metadata(), left_out.module_data().len()),
-                        (7, 1, 1)
+                        (5, 1, 1)
                     );
-                    assert_eq!(names(&found.keys), "xyzABCDEFGHmn");
-                    let (first, last) = (&left_out.first()[0], &left_out.first()[6]);
+                    assert_eq!(names(&found.keys), "xyzABCDEFGHImn");
+                    let (first, last) = (&left_out.first()[0], &left_out.first()[4]);
                     assert_eq!((first.database, &first.key[..], first.lack), (1, "A", module()));
-                    assert_eq!((&last.key[..], last.lack), ("G", Lack::ExpiringMembers));
+                    assert_eq!((&last.key[..], last.lack), ("E", Lack::ExpiringMembers));
                 }
                 (3, Err(Corrupt::Lacking(Lack::PathHash))) => {
                     assert_eq!((left_out.keys(), names(&found.keys)), (1, "An".to_owned()));

@@ -215,6 +215,26 @@ impl Reply {
         }
     }
 
+    /// Writes an integer. One beyond the range of `i64` is a big number, as in Redis.
+    #[inline]
+    pub fn unsigned(&mut self, number: u64) {
+        match i64::try_from(number) {
+            Ok(number) => self.integer(number),
+            Err(_) => self.big_number(number.to_string().as_bytes()),
+        }
+    }
+
+    /// Returns whether so many bytes may be written to a reply that [may be cut](Reply::cut_after). If not, they count as left out.
+    /// Strings ask by themselves. This is for replies that may have millions of other elements.
+    #[inline]
+    pub fn has_room(&mut self, bytes: usize) -> bool {
+        let has_room = self.bytes.len() + bytes <= self.most;
+        if !has_room {
+            self.leave_out(bytes);
+        }
+        has_room
+    }
+
     /// Writes a string.
     #[inline]
     pub fn bulk(&mut self, value: &[u8]) {

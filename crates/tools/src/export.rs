@@ -9,7 +9,7 @@ use crate::output::{create, new_path, sync_directory_of, with_ending};
 use crate::progress::Progress;
 use crate::rdb_writer::RdbWriter;
 use crate::snapshot::{Received, Snapshot};
-use rdb::file::{header, FIELD_EXPIRY, PRODUCERS};
+use rdb::file::{header, ARRAYS, FIELD_EXPIRY};
 use rdb::FIRST_VALKEY_VERSION;
 use slot::SLOT_COUNT;
 use std::error::Error;
@@ -30,8 +30,8 @@ pub struct Options {
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
     /// The RDB version: Redis 7.0 loads 10, Redis 7.2 and Valkey 8 load 11, Redis 7.4 loads 12,
-    /// Redis 8.6 loads 13, Valkey 9 loads 80 (or "valkey"). Only 12, 13 and 80 have the TTLs of hash fields,
-    /// and only 13 the idempotent producers of streams
+    /// Redis 8.6 loads 13, Redis 8.8 loads 14, Valkey 9 loads 80 (or "valkey"). Only 12 and above have the TTLs of
+    /// hash fields, and only 13 and 14 the idempotent producers of streams
     #[arg(long, default_value_t = 11, value_parser = parse_version)]
     rdb_version: u16,
     #[command(flatten)]
@@ -40,9 +40,9 @@ pub struct Options {
 
 fn parse_version(text: &str) -> Result<u16, &'static str> {
     match text.parse() {
-        Ok(version @ (10..=PRODUCERS | FIRST_VALKEY_VERSION)) => Ok(version),
+        Ok(version @ (10..=ARRAYS | FIRST_VALKEY_VERSION)) => Ok(version),
         _ if text.eq_ignore_ascii_case("valkey") => Ok(FIRST_VALKEY_VERSION),
-        _ => Err("the versions are 10, 11, 12, 13 and 80"),
+        _ => Err("the versions are 10, 11, 12, 13, 14 and 80"),
     }
 }
 

@@ -5,6 +5,8 @@
 
 #[path = "../checks/acl_rules.rs"]
 mod acl_rules;
+#[path = "../checks/array.rs"]
+mod array;
 #[path = "../checks/bus_node.rs"]
 mod bus_node;
 #[path = "../checks/bus_packet.rs"]
@@ -134,6 +136,11 @@ fn json() {
 fn confined() {
     replay("confined", |text| _ = confined::check(text));
     assert_eq!(confined::check(include_bytes!("../seeds/confined/limiter")), Some(2), "it is run");
+}
+
+#[test]
+fn array() {
+    replay("array", array::check);
 }
 
 #[test]

@@ -272,7 +272,9 @@ fn send_random_commands(seed: u64, ports: &[u16], end: &Receiver<()>) -> usize {
             (0..50).map(|_| workloads::of_further_types("{further}", &mut |bound| random.next_u64() % bound));
         let further = further.map(|args| args.into_iter().map(String::into_bytes).collect());
         for (number, args) in usual.chain(further).enumerate() {
+            // The last release has no arrays.
             if is_forgotten(&args)
+                || args[0].to_ascii_uppercase().starts_with(b"AR")
                 || LEFT_OUT.iter().any(|name| args[0].eq_ignore_ascii_case(name.as_bytes()))
             {
                 continue;

@@ -67,6 +67,7 @@ fn each_type_has_its_name_its_memory_and_a_view() {
     let mut client = server.client();
     for (make, name) in [
         (r#"JSON.SET k $ {"a":1}"#, "ReJSON-RL"),
+        ("ARSET k 7 a", "array"),
         ("BF.ADD k a", "MBbloom--"),
         ("CF.ADD k a", "MBbloomCF"),
         ("CMS.INITBYDIM k 10 2", "CMSk-TYPE"),

@@ -1,6 +1,7 @@
 //! What commands answer and do, mostly beside a real server.
 
 mod access_clocks;
+mod arrays;
 mod cores;
 mod differential;
 mod events;

@@ -170,6 +170,11 @@ fn described(client: &mut Client, key: &[u8]) -> String {
     let kind = ask("TYPE", &[]).text();
     let parts: Vec<String> = match &*kind {
         "string" => vec![ask("DEBUG DIGEST-VALUE", &[]).items()[0].text()],
+        "array" => {
+            let elements = ask("ARSCAN", &[b"0", b"18446744073709551614"]);
+            let element = |pair: &Value| format!("{}={}", pair.items()[0].integer(), shown(&pair.items()[1]));
+            elements.items().iter().map(element).chain([format!("{:?}", ask("ARNEXT", &[]))]).collect()
+        }
         "list" => ask("LRANGE", &[b"0", b"-1"]).items().iter().map(shown).collect(),
         "set" => Vec::from_iter(ask("SMEMBERS", &[]).items().iter().map(shown).collect::<BTreeSet<_>>()),
         "zset" => {
@@ -252,6 +257,9 @@ fn a_peer_has_the_data_of_ringslot(peer: &Program) {
     let mut groups = groups(&[Family::Redis, Family::Valkey]);
     if peer.version < (7, 4) {
         groups.retain(|group| !matches!(group, Group::Fields(_)));
+    }
+    if peer.version.0 != 8 {
+        groups.retain(|group| *group != Group::Arrays);
     }
     let primary = server(Program::subject(), 4, &[]);
     let lacks = if peer.version.0 == 8 { |_: &Args| false } else { is_about_producers };

@@ -3,6 +3,7 @@
 //! Handlers pass an event to [`Exec::changed`](crate::framework::Exec::changed) and its neighbours. The classes are those of
 //! `notify-keyspace-events` ([`config::events`]), and one more for changes that have no name there.
 
+mod array;
 mod json;
 mod sketch;
 

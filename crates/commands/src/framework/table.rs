@@ -342,12 +342,16 @@ impl Command {
         self.keys.iter().any(|spec| spec.flags.has(KeyFlags::ACCESS))
     }
 
-    /// Whether the reply to a call may be long. A quick read of a few things is, only if it shows the values of a hash.
+    /// Whether the reply to a call may be long. A quick read of a few things is, only if it shows the values of a hash or an array.
     #[inline]
     pub fn may_reply_long(&self, args: Args<'_>) -> bool {
         const FEW: usize = 32;
         match self.can_repeat() {
-            true => !self.flags.has(Flags::FAST) || args.len() > FEW || self.categories.has(Categories::HASH),
+            true => {
+                !self.flags.has(Flags::FAST)
+                    || args.len() > FEW
+                    || self.categories.has(Categories::HASH.or(Categories::ARRAY))
+            }
             false => self.makes_long_reply_once(),
         }
     }

@@ -14,6 +14,7 @@
 //!    BROWSE, CLUSTER SYNC, RELAY and STATSHISTORY are our own.
 //! 2. Summaries and complexities are our own texts.
 
+mod array;
 mod bitmap;
 mod cluster;
 mod connection;
@@ -39,6 +40,7 @@ use resp::Reply;
 
 /// The published groups of commands, and their descriptions.
 const GROUPS: &[(&str, &[Doc])] = &[
+    ("array", array::DOCS),
     ("bf", sketch::BLOOM),
     ("bitmap", bitmap::DOCS),
     ("cf", sketch::CUCKOO),

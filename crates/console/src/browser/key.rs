@@ -27,6 +27,12 @@ const KINDS: &[Kind] = &[
     Kind { name: "zset", unit: "member", reader: ("ZRANGE", &["0", "-1"]), columns: &["Member", "Score"] },
     Kind { name: "hash", unit: "field", reader: ("HGETALL", &[]), columns: &["Field", "Value"] },
     Kind { name: "stream", unit: "entry", reader: ("XRANGE", &["-", "+"]), columns: &["ID", "Fields"] },
+    Kind {
+        name: "array",
+        unit: "element",
+        reader: ("ARSCAN", &["0", "18446744073709551614"]),
+        columns: &["Index", "Element"],
+    },
     Kind { name: "ReJSON-RL", unit: "byte", reader: ("JSON.GET", &[]), columns: &[] },
     Kind { name: "MBbloom--", unit: "item", reader: ("BF.INFO", &[]), columns: &[] },
     Kind { name: "MBbloomCF", unit: "item", reader: ("CF.INFO", &[]), columns: &[] },

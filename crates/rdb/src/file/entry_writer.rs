@@ -11,6 +11,8 @@ use crate::{Family, FIRST_VALKEY_VERSION};
 pub const FIELD_EXPIRY: u16 = 12;
 /// The first version that has the producers of streams: that of Redis 8.6.
 pub const PRODUCERS: u16 = 13;
+/// The first version that has arrays: that of Redis 8.8. That server also reads them in a file of an older version.
+pub const ARRAYS: u16 = 14;
 
 /// Returns whether entries for readers of this version have the producers of streams.
 pub fn holds_producers(version: u16) -> bool {

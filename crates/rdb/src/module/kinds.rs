@@ -4,6 +4,8 @@ use datatypes::extension::Kind;
 
 /// All further types. A value of any other module is refused by its name.
 pub static KINDS: &[&Kind] = &[
+    // The crate `arrays`.
+    &arrays::KIND,
     // The crate `json`.
     &json::KIND,
     // The crate `sketches`.

@@ -39,6 +39,8 @@ pub fn values() -> Vec<(u16, Vec<u8>)> {
         // Sets of "a" and "b", which could expire, but do not.
         "22 0000000000000000 11 11000000 0400 816102 0001 816202 0001 ff".to_owned(),
         "23 0000000000000000 02 00 0161 00 0162".to_owned(),
+        // An array whose next element gets the index 6, with a string, an integer, a double and a short string.
+        "1c 04 01 05 00 00 0161 01 01 0500000000000000 02 02 000000000000f83f 05 03 0162".to_owned(),
     ];
     // A hash of Valkey whose field "b" expires.
     let of_valkey = ["16 02 0161 c001 ffffffffffffffff 0162 c002 00d8c32cbb030000".to_owned()];
@@ -51,13 +53,6 @@ pub fn lacking() -> Vec<(u16, Vec<u8>, Lack)> {
     let of_redis = [
         // Values of a module: a signed and an unsigned integer, a float, a double and a string.
         (format!("07 81{MODULE:016x} 01 05 02 4105 03 0000c03f 04 000000000000f83f 05 0161 00"), module()),
-        // An array whose next element gets the index 6, with a string, an integer, a double and a short string.
-        (
-            "1c 04 01 06 00 00 0161 01 01 0500000000000000 02 02 000000000000f83f 05 03 0162".to_owned(),
-            Lack::Array,
-        ),
-        // An array that does not know where the next element goes.
-        ("1c 01 00 00 00 0161".to_owned(), Lack::Array),
         ("21 0b 08 0000000000000000".to_owned(), Lack::Bitmap),
         ("24 8165a1b2c3d4e5f600".to_owned(), Lack::RateLimit),
         // Sets whose member "b" expires.

@@ -8,7 +8,7 @@ pub use zipf::Zipf;
 /// Returns a number below the given one.
 pub type Random<'a> = &'a mut dyn FnMut(u64) -> u64;
 
-/// Returns a random command on JSON documents, sketches or vector sets. Its keys begin with `prefix`, and its second argument is one of them.
+/// Returns a random command on JSON documents, sketches or another further type. Its keys begin with `prefix`, and its second argument is one of them.
 /// Any reply may be right.
 pub fn of_further_types(prefix: &str, random: Random<'_>) -> Vec<String> {
     let lines: Vec<&str> = include_str!("further_types.txt")

@@ -2,7 +2,7 @@
 
 use crate::key_reader::Found;
 use commands::indexing::Catalog;
-use rdb::file::{holds_producers, FIELD_EXPIRY};
+use rdb::file::{holds_producers, ARRAYS, FIELD_EXPIRY};
 use rdb::Value;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,6 +14,7 @@ const NAMES: usize = 20;
 enum Reason {
     /// The value has the type of a module, with this name.
     Module(&'static str),
+    Array,
     Unreadable,
     FieldExpiry,
     Producers,
@@ -53,6 +54,7 @@ impl Warnings {
 
     fn reason(&self, value: &Value) -> Option<Reason> {
         match value {
+            _ if value.as_ref().is_array() => (self.version != ARRAYS).then_some(Reason::Array),
             Value::Extension(value) => Some(Reason::Module(rdb::module::kind_of(value.as_ref()).name)),
             Value::Hash(hash) if self.version < FIELD_EXPIRY => {
                 hash.as_ref().next_expiry().map(|_| Reason::FieldExpiry)
@@ -82,6 +84,9 @@ impl fmt::Display for Warnings {
                 Reason::Module(name) => format!(
                     "{count} keys have the type {name}. A server without the module for it refuses the whole file. \
                      SCAN with `TYPE {name}` finds all of them."
+                ),
+                Reason::Array => format!(
+                    "{count} keys are arrays. Valkey, and Redis before 8.8, refuse the whole file. SCAN with `TYPE array` finds all of them."
                 ),
                 Reason::Unreadable => format!("{count} keys have values that Ringslot cannot read, and may be damaged."),
                 Reason::FieldExpiry => format!(

@@ -14,6 +14,7 @@ use crate::client::Client;
 use crate::snapshot::hexadecimal;
 use commands::dump::pieces::{Pieces, DRAFT};
 use commands::dump::portable::expiry_commands;
+use datatypes::extension::Extension;
 use rdb::Value;
 use resp::{write_command, Response};
 use sha2::{Digest, Sha256};
@@ -130,6 +131,9 @@ impl Draft<'_> {
             Value::SortedSet(set) => ("ZCARD", set.len()),
             Value::Hash(hash) => ("HLEN", hash.as_ref().len()),
             Value::Stream(stream) => ("XLEN", stream.as_ref().get().len() as usize),
+            Value::Extension(Extension::Large(array)) if value.as_ref().is_array() => {
+                ("ARCOUNT", array.size() as usize)
+            }
             Value::Extension(_) => ("EXISTS", 1),
         })
     }

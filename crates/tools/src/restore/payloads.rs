@@ -1,7 +1,7 @@
 //! Makes the RESTORE command for a key, in a form that the target reads.
 
 use super::abilities::Limits;
-use rdb::file::{Entry, Usage, FIELD_EXPIRY, PRODUCERS};
+use rdb::file::{Entry, Usage, ARRAYS, FIELD_EXPIRY, PRODUCERS};
 use rdb::{dump, kind, Encoder, ValueRef, FIRST_VALKEY_VERSION};
 use resp::write_command;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -54,6 +54,7 @@ impl Payloads {
             true if for_valkey => (&mut self.valkey_encoder, FIRST_VALKEY_VERSION),
             true => (&mut self.encoder, FIELD_EXPIRY),
             false if self.encoder.kind(value) == kind::STREAM_4 => (&mut self.encoder, PRODUCERS),
+            false if self.encoder.kind(value) == kind::ARRAY => (&mut self.encoder, ARRAYS),
             false => (&mut self.encoder, self.version),
         };
         let most =

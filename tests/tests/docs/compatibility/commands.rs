@@ -19,6 +19,7 @@ const GROUPS: &[(&str, &str, &str)] = &[
     ("sorted-set", "Sorted sets", "compatibility.md#sorted-sets-geo-and-sort"),
     ("geo", "Geo", "compatibility.md#sorted-sets-geo-and-sort"),
     ("stream", "Streams", "compatibility.md#streams"),
+    ("array", "Arrays", "arrays.md"),
     ("json", "JSON", "json.md"),
     ("search", "Search", "search.md"),
     ("vector_set", "Vector sets", "vector-sets.md"),

@@ -28,7 +28,8 @@ by_psync_and_scan!(
 fn all_types_arrive_in_all_databases(flags: &[&str]) {
     const CREATE: &str = r#"JSON.SET @json $ {"n":1,"a":[]}; CMS.INITBYDIM @cms 20 3; TOPK.RESERVE @top 3; TDIGEST.CREATE @digest"#;
     const CHANGE: &str = "JSON.NUMINCRBY @json $.n 1; JSON.ARRAPPEND @json $.a 1; CMS.INCRBY @cms # 1; TOPK.ADD @top #; \
-        TDIGEST.ADD @digest #; BF.ADD @bloom #; CF.ADD @cuckoo #; VADD @vectors VALUES 2 1 # e#; GEOADD @geo # # p#; \
+        TDIGEST.ADD @digest #; BF.ADD @bloom #; CF.ADD @cuckoo #; VADD @vectors VALUES 2 1 # e#; ARRING @ring 2 # e#; \
+        GEOADD @geo # # p#; \
         SELECT 3; INCR @n; COPY @n @copy# DB 4; SET @moved# 1; MOVE @moved# 5; INCR @\r\n\0ü";
     let (source, target) = pair();
     let write =

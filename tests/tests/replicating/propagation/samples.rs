@@ -5,7 +5,7 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::values::{args, Args};
 
 /// The values that samples can name, each with the commands that make it.
-const VALUES: [(&str, &str); 21] = [
+const VALUES: [(&str, &str); 22] = [
     ("$text", "SET $text value"),
     ("$number", "SET $number 10"),
     ("$hll", "PFADD $hll a b c"),
@@ -19,6 +19,7 @@ const VALUES: [(&str, &str); 21] = [
     ("$weight", "SET $weight1 9; SET $weight2 5; SET $weight3 7"),
     ("$record", "HSET $record1 f 9; HSET $record2 f 5; HSET $record3 f 7"),
     ("$document", r#"JSON.SET $document . {"n":2,"s":"a","b":true,"list":[1,2,3]}"#),
+    ("$array", "ARINSERT $array a b c d"),
     ("$bloom", "BF.INSERT $bloom CAPACITY 2 ITEMS a"),
     ("$cuckoo", "CF.INSERT $cuckoo CAPACITY 4 ITEMS a"),
     ("$counts", "CMS.INITBYDIM $counts 10 2; CMS.INCRBY $counts a 1"),

@@ -10,13 +10,16 @@
 //!     value       mix type, then    string: mix text        list: mix each element
 //!                                   set: xor each member     stream: mix each id, field and value
 //!                                   hash, sorted set: xor the mix of each pair
+//!                                   array: mix each element, and "(null)" for each empty index
 //!                 and xor "!!expire!!" if the key expires
 //!     keyspace    of each database that is not empty: mix number, xor the mix of each key and its value
 //! ```
 //!
 //! Groups and consumers of streams are left out, as in Redis. Scores are written with as few digits as
-//! possible. Redis 7.0 writes 17 digits, so its digests of sorted sets differ.
+//! possible. Redis 7.0 writes 17 digits, so its digests of sorted sets differ. So do those of arrays with more than
+//! [`HOLES_MAX`] empty indexes, for which Redis may take years.
 
+use arrays::{Array, LAST_INDEX};
 use datatypes::sorted_set::SortedSetRef;
 use keyspace::{Cursor, Entry, Keyspace, ValueRef};
 use sha1::{Digest as _, Sha1};
@@ -24,6 +27,9 @@ use slot::SLOTS;
 use std::io::Write;
 
 type Digest = [u8; 20];
+
+/// Up to so many empty indexes of an array go into its digest one by one.
+const HOLES_MAX: u64 = 1 << 16;
 
 fn sha1(bytes: &[u8]) -> Digest {
     Sha1::digest(bytes).into()
@@ -80,15 +86,28 @@ fn add_value(digest: &mut Digest, entry: Entry<'_>, now_ms: u64) {
                 }
             }
         }
-        ValueRef::Extension(value) => {
-            let mut fields = Sha1::new();
-            rdb::module::hash_fields(value, |bytes| fields.update(bytes));
-            mix(digest, &fields.finalize());
-        }
+        ValueRef::Extension(value) => match value.downcast::<Array>() {
+            Some(array) if array.length() - array.count() <= HOLES_MAX => add_array(digest, array),
+            _ => {
+                let mut fields = Sha1::new();
+                rdb::module::hash_fields(value, |bytes| fields.update(bytes));
+                mix(digest, &fields.finalize());
+            }
+        },
     }
     if entry.expiry().is_some() {
         xor(digest, b"!!expire!!");
     }
+}
+
+fn add_array(digest: &mut Digest, array: &Array) {
+    let mut next = 0;
+    array.scan(0, LAST_INDEX, |index, element| {
+        (next..index).for_each(|_| mix(digest, b"(null)"));
+        element.with_bytes(|element| mix(digest, element));
+        next = index + 1;
+        true
+    });
 }
 
 fn add_sorted_set(digest: &mut Digest, set: SortedSetRef<'_>) {
@@ -111,6 +130,7 @@ fn number_of(value: ValueRef<'_>) -> u32 {
         ValueRef::Set(_) => 2,
         ValueRef::SortedSet(_) => 3,
         ValueRef::Hash(_) => 4,
+        ValueRef::Extension(value) if value.downcast::<Array>().is_some() => 7,
         ValueRef::Extension(_) => 5,
         ValueRef::Stream(_) => 6,
     }

@@ -96,6 +96,9 @@ fn rows(value: ValueRef<'_>, now_ms: u64) -> Vec<Vec<Cell>> {
             vec![vec![Cell::cut(compact_text(form, bytes), LONGEST_STRING)]]
         }
         ValueRef::Extension(ExtensionRef::Large(boxed)) => {
+            if let Some(array) = boxed.downcast() {
+                return rows_of_array(array);
+            }
             let mut cell = Cell::cut(&boxed.preview(LONGEST_STRING), LONGEST_STRING);
             if cell.length >= LONGEST_STRING {
                 cell.length = cell.length.max(boxed.size() as usize);
@@ -114,6 +117,15 @@ fn rows(value: ValueRef<'_>, now_ms: u64) -> Vec<Vec<Cell>> {
             }))
         }
     }
+}
+
+fn rows_of_array(array: &arrays::Array) -> Vec<Vec<Cell>> {
+    let mut rows = Vec::new();
+    array.scan(0, arrays::LAST_INDEX, |index, element| {
+        rows.push(vec![Cell::cut(index.to_string().as_bytes(), LONGEST_ELEMENT), Cell::of(element)]);
+        rows.len() < MOST_ROWS
+    });
+    rows
 }
 
 fn first_rows(rows: impl Iterator<Item = Vec<Cell>>) -> Vec<Vec<Cell>> {

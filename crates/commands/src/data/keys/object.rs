@@ -69,6 +69,7 @@ pub(crate) fn encoding_name(value: ValueRef) -> &'static str {
         ValueRef::SortedSet(set) => return set.encoding(),
         ValueRef::Hash(hash) => return hash.encoding(),
         ValueRef::Stream(stream) => return stream.encoding(),
+        ValueRef::Extension(value) if value.downcast::<arrays::Array>().is_some() => return "sliced-array",
         ValueRef::Extension(_) => return "raw",
     };
     match string.form() {

@@ -2,15 +2,17 @@
 //!
 //! ```text
 //!     RPUSH key .., RPUSH key ..          XADD .., XSETID, groups with their pending entries, producers, XDEL, XTRIM
+//!     ARMSET key .., ARSEEK key ..
 //! ```
 //!
 //! 1. The key must not exist before. The commands set no expiry times, neither of the key nor of its fields.
 //! 2. The place is a number, a cursor or an id, so the value may be stored elsewhere between two steps. It must not change.
 //! 3. Commands cannot say when the consumers of a stream were seen, or how many messages its producers have sent.
-//! 4. No commands make a sketch exactly. So a value of a further type is one RESTORE, whose payload is written in steps.
+//! 4. No commands make a sketch exactly. So a value of a further type, except for an array, is one RESTORE, whose payload is written in steps.
 
 mod stream;
 
+use arrays::{Array, LAST_INDEX};
 use rdb::dump::COMMON_VERSION;
 use rdb::{Dump, ValueRef};
 use stream::StreamPieces;
@@ -31,7 +33,7 @@ pub type Each<'a> = &'a mut dyn FnMut(&[&[u8]]);
 /// How much of a value is written.
 #[derive(Default)]
 pub struct Pieces {
-    /// Bytes of a string, elements of a list or a sorted set, or the cursor of a table.
+    /// Bytes of a string, elements of a list or a sorted set, the cursor of a table, or an index of an array.
     at: u64,
     stream: StreamPieces,
     payload: Option<(Dump, Vec<u8>)>,
@@ -71,7 +73,10 @@ impl Pieces {
                 })
             }),
             ValueRef::Stream(stream) => self.stream.step(key, stream.get(), each),
-            ValueRef::Extension(_) => {
+            ValueRef::Extension(extension) => {
+                if let Some(array) = extension.downcast() {
+                    return self.of_array(key, array, each);
+                }
                 let (dump, payload) =
                     self.payload.get_or_insert_with(|| (Dump::new(COMMON_VERSION), Vec::new()));
                 let is_complete = dump.step(value, PIECE, payload);
@@ -81,6 +86,21 @@ impl Pieces {
                 is_complete
             }
         }
+    }
+
+    fn of_array(&mut self, key: &[u8], array: &Array, each: Each<'_>) -> bool {
+        let mut command = Elements::new(b"ARMSET", key, each);
+        array.scan(self.at, LAST_INDEX, |index, element| {
+            element.with_bytes(|element| command.add(&[index.to_string().as_bytes(), element]));
+            self.at = index + 1;
+            !command.is_step_over()
+        });
+        command.flush();
+        let is_complete = self.at == array.length();
+        if is_complete && array.cursor() != 0 {
+            each(&[b"ARSEEK", key, array.cursor().to_string().as_bytes()]);
+        }
+        is_complete
     }
 
     /// Scans a table for one step. `some` adds some elements and returns the next cursor, which is 0 at the end.

@@ -8,13 +8,14 @@
 //!                                                       HPEXPIREAT key time FIELDS ..            for each time of a field
 //! ```
 //!
-//! A stream with producers keeps the version of Redis 8.6, because older servers have nothing like them.
+//! A stream with producers keeps the version of Redis 8.6, and an array that of Redis 8.8, because older servers have nothing like them.
 //!
 //! Each HPEXPIREAT repeats the key, so a long key could make gigabytes of a short payload. If these copies would take more than
 //! [`ANY_HASH`] and [`PER_FIELD`] allow, the payload is logged as it came.
 
 use datatypes::hash::HashRef;
 use rdb::dump::{version, COMMON_VERSION};
+use rdb::file::ARRAYS;
 use rdb::{Dump, Value};
 use resp::{format_integer, write_command};
 use std::collections::BTreeMap;
@@ -49,7 +50,8 @@ impl Rewriting {
     pub fn begin(key: &[u8], payload: &[u8], value: &Value) -> Option<Rewriting> {
         let has_times = matches!(value, Value::Hash(hash) if hash.as_ref().next_expiry().is_some());
         let fields = if let Value::Hash(hash) = value { hash.as_ref().len() } else { 0 };
-        (has_times || version(payload) > Some(COMMON_VERSION)).then(|| Rewriting {
+        let lowest = if value.as_ref().is_array() { ARRAYS } else { COMMON_VERSION };
+        (has_times || version(payload) > Some(lowest)).then(|| Rewriting {
             dump: Dump::new(COMMON_VERSION).without_field_expiry(),
             cursor: has_times.then_some(0),
             most: u32::try_from((ANY_HASH + fields * PER_FIELD) / key.len().max(1)).unwrap_or(u32::MAX),

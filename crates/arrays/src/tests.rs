@@ -1,0 +1,186 @@
+//! An array against a map, and what Redis cannot be asked. `tests/tests/commands/arrays.rs` compares the rest with Redis.
+
+use crate::grep::{BadExpression, Grep, Test};
+use crate::{Array, Before, Item, KIND, LAST_INDEX};
+use datatypes::extension::{Field, Loaded, ReadField, Value};
+use datatypes::gather::Gathering;
+use std::collections::{BTreeMap, BTreeSet};
+
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, bound: u64) -> u64 {
+        self.0 = self.0.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
+        (self.0 >> 33) % bound
+    }
+
+    fn value(&mut self) -> Vec<u8> {
+        match self.below(40) {
+            0 => vec![b'x'; self.below(6000) as usize],
+            1..=9 => vec![b'y'; self.below(200) as usize],
+            _ => ((self.below(512) as i64 - 256) << self.below(56)).to_string().into(),
+        }
+    }
+}
+
+fn scanned(array: &Array, from: u64, to: u64) -> Vec<(u64, Vec<u8>)> {
+    let mut all = Vec::new();
+    array.scan(from, to, |index, item| {
+        all.push((index, item.with_bytes(<[u8]>::to_vec)));
+        true
+    });
+    all
+}
+
+fn fields(array: &Array) -> Vec<ReadField> {
+    let numbers =
+        std::iter::successors(Some(0), |&number| array.field(number).map(|_| array.next_field(number)));
+    let fields = numbers.map_while(|number| array.field(number)).map(|field| match field {
+        Field::Integer(integer) => ReadField::Integer(integer),
+        Field::Bytes(bytes) => ReadField::Bytes(bytes.to_vec()),
+        other => unreachable!("{other:?}"),
+    });
+    fields.collect()
+}
+
+fn load(fields: &[ReadField]) -> Option<Array> {
+    let Ok(Loaded::Unfinished(mut loading)) = (KIND.load)(KIND.formats[0], &mut Vec::new().into()) else {
+        unreachable!("an array takes its fields as they come")
+    };
+    fields.iter().try_for_each(|field| loading.take(field.clone())).ok()?;
+    loading.step(1).ok()??.downcast().cloned()
+}
+
+fn numbers(count: u64) -> Array {
+    let mut array = Array::default();
+    (0..count).for_each(|index| assert!(array.set_item(index, Item::Int(index as i64))));
+    array
+}
+
+#[test]
+fn an_array_has_what_a_map_has() {
+    for (seed, base, span, stride) in
+        [(1, 0, 300, 1), (2, 0, 20_000, 1), (3, LAST_INDEX - 8_000 * 3_001, 8_000, 3_001)]
+    {
+        let (mut random, mut array, mut model) = (Random(seed), Array::default(), BTreeMap::new());
+        for step in 1..=30_000 {
+            let index = base + random.below(span + 1) * stride;
+            let range =
+                index..=index.saturating_add(stride * random.below(if step % 1000 == 0 { span } else { 3 }));
+            if step % 1000 == 0 || random.below(30_000) < step / 2 {
+                let gone: Vec<u64> = model.range(range.clone()).map(|(index, _)| *index).collect();
+                assert_eq!(array.remove(range), gone.len() as u64);
+                gone.iter().for_each(|index| drop(model.remove(index)));
+            } else {
+                let value = random.value();
+                assert_eq!(array.set(index, &value), model.insert(index, value).is_none());
+            }
+            assert_eq!(
+                array.get(index).map(|item| item.with_bytes(<[u8]>::to_vec)).as_ref(),
+                model.get(&index)
+            );
+            if step % 1000 == 999 {
+                assert!(scanned(&array, 0, LAST_INDEX).into_iter().eq(model.clone()));
+                assert!(scanned(&array, index, 0)
+                    .iter()
+                    .map(|(i, v)| (i, v))
+                    .eq(model.range(..=index).rev()));
+                assert_eq!(array.count(), model.len() as u64);
+                assert_eq!(array.length(), model.last_key_value().map_or(0, |(index, _)| index + 1));
+                let slices: BTreeSet<u64> = model.keys().map(|index| index >> 12).collect();
+                let loaded = load(&fields(&array)).expect("it has elements");
+                assert_eq!(
+                    (array.slices(12).used, array.slices(12)),
+                    (slices.len() as u64, loaded.slices(12))
+                );
+                assert_eq!(fields(&loaded), fields(&array));
+            }
+        }
+        array.remove(0..=LAST_INDEX);
+        assert_eq!(
+            (array.memory(), array.slices(12).used),
+            (Array::default().memory(), 0),
+            "all memory was counted"
+        );
+    }
+}
+
+#[test]
+fn an_array_takes_less_memory_than_in_redis_in_any_order() {
+    const COUNT: u64 = 30_000;
+    let orders: [fn(u64) -> u64; 3] = [|at| at, |at| COUNT - at, |at| at * 7919 % COUNT];
+    for order in orders {
+        let (mut integers, mut strings) = (Array::default(), Array::default());
+        for index in (0..COUNT).map(order) {
+            integers.set(index, (1_000_000 + index).to_string().as_bytes());
+            strings.set(index, format!("value-{index:010}").as_bytes());
+        }
+        let each = [&integers, &strings].map(|array| array.memory() as u64 / COUNT);
+        assert!(each[0] <= 6 && each[1] <= 22, "{each:?}");
+        // What is left of many removals is joined.
+        (0..COUNT).filter(|index| index % 50 != 0).for_each(|index| _ = integers.remove(index..=index));
+        assert!((integers.memory() as u64) < 12 * integers.count());
+    }
+    assert!(numbers(3).memory() <= 112);
+}
+
+#[test]
+fn a_large_array_is_moved_and_freed_in_steps() {
+    let mut array = numbers(100_000);
+    let (before, memory) = (fields(&array), array.memory());
+    let (moved, most) = Gathering::all(|_| true, 1, |gathering| array.gather(gathering));
+    assert!(moved > memory * 9 / 10 && most < 16_000, "{moved} of {memory}, and {most} in one step");
+    assert!(fields(&array) == before && array.memory() == memory);
+    assert!(std::iter::repeat_with(|| array.dismantle(100)).take_while(|is_gone| !is_gone).count() > 10);
+}
+
+#[test]
+fn an_undo_keeps_only_its_ranges() {
+    let mut array = numbers(10_000);
+    let before = fields(&array);
+    let undo = Before::keep(&array, [5..=9, 8..=12, 9_999..=LAST_INDEX].into_iter()).expect("that is little");
+    assert!(undo.memory() < 1000);
+    array.remove(5..=10);
+    array.set(12, b"new");
+    array.set(1 << 50, b"new");
+    array.seek(7);
+    undo.apply(&mut array);
+    assert!(fields(&array) == before);
+    assert!(Before::keep(&array, std::iter::once(1..=9_000)).is_none());
+}
+
+#[test]
+fn wrong_fields_make_no_array() {
+    let load =
+        |numbers: &[u64]| load(&Vec::from_iter(numbers.iter().copied().map(ReadField::Integer))).is_some();
+    assert!(load(&[1, 0, LAST_INDEX, 5]));
+    for wrong in [
+        &[][..],
+        &[0, 0],
+        &[1, 0, 3],
+        &[2, 0, 3, 5],
+        &[1, 0, 3, 5, 0, 5],
+        &[1, 0, u64::MAX, 5],
+        &[2, 0, LAST_INDEX, 5, 0, 5],
+    ] {
+        assert!(!load(wrong), "{wrong:?}");
+    }
+}
+
+#[test]
+fn an_expression_takes_linear_time_or_is_refused() {
+    let passes = |expression: &str, text: &[u8]| {
+        Grep::new(&[(Test::Expression, expression.as_bytes())], false, false)?.passes(text)
+    };
+    // A matcher that backtracks would never end.
+    assert_eq!(passes("^(a*)*(a|aa)+b", &[b'a'; 100_000]), Ok(false));
+    for large in ["((a{255}){255}){255}".to_owned(), "(".repeat(2000), format!("a{}", "{1}".repeat(600))] {
+        assert_eq!(passes(&large, b"a"), Err(BadExpression::TooComplex), "{large}");
+    }
+    // Each place of this text needs a new state. With many expressions, each has little room for states.
+    let mut random = Random(1);
+    let text: Vec<u8> = (0..20_000).map(|_| b'a' + random.below(2) as u8).collect();
+    let mut grep =
+        Grep::new(&[(Test::Expression, &b"a.{30}c"[..]); 100], false, false).expect("they are small");
+    assert_eq!(grep.passes(&text), Err(BadExpression::TooComplex));
+}
