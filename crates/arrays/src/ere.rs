@@ -36,7 +36,7 @@ pub(crate) fn parse(text: &[u8], ignores_case: bool) -> Result<Hir, BadExpressio
     if text.is_empty() {
         return Err(Empty);
     }
-    let mut parser = Parser { rest: text, ignores_case, groups: 0, has_reference: false };
+    let mut parser = Parser { rest: text, ignores_case, groups: 0, depth: 0, has_reference: false };
     let (tree, _) = parser.alternatives()?;
     if parser.has_reference {
         return Err(BackReference);
@@ -49,6 +49,8 @@ struct Parser<'a> {
     ignores_case: bool,
     /// How many groups are open.
     groups: usize,
+    /// The same, with the groups that flags begin.
+    depth: usize,
     has_reference: bool,
 }
 
@@ -147,10 +149,10 @@ impl<'a> Parser<'a> {
         Ok((tree, 0))
     }
 
-    /// Reads a group from behind its parenthesis. Flags without a colon last until the enclosing group ends.
+    /// Reads a group from behind its parenthesis. Flags without a colon begin a group that ends with the enclosing one.
     fn group(&mut self) -> Result<Part, BadExpression> {
         const FLAGS: BadExpression = Invalid("Invalid regexp");
-        let ignored_case = self.ignores_case;
+        let (ignored_case, mut has_end) = (self.ignores_case, true);
         if self.skip(b"?") {
             let mut is_on = true;
             loop {
@@ -159,20 +161,26 @@ impl<'a> Parser<'a> {
                     b'-' => is_on = false,
                     // These choose among matches.
                     b'r' | b'U' => {}
-                    b'#' => _ = self.take_while(usize::MAX, |&byte| byte != b')'),
-                    b':' => break,
-                    b')' => return Ok((Hir::empty(), 0)),
+                    b'#' => {
+                        self.take_while(usize::MAX, |&byte| byte != b')');
+                        return self.take().map(|_| (Hir::empty(), 0)).ok_or(FLAGS);
+                    }
+                    end @ (b':' | b')') => {
+                        has_end = end == b':';
+                        break;
+                    }
                     _ => return Err(FLAGS),
                 }
             }
         }
-        if self.groups == NESTING {
+        if self.depth == NESTING {
             return Err(TooComplex);
         }
-        self.groups += 1;
+        let outside = (self.groups, self.depth, ignored_case);
+        (self.groups, self.depth) = (self.groups + usize::from(has_end), self.depth + 1);
         let (tree, depth) = self.alternatives()?;
-        (self.groups, self.ignores_case) = (self.groups - 1, ignored_case);
-        self.skip(b")").then_some((tree, depth + 1)).ok_or(Invalid("Missing ')'"))
+        (self.groups, self.depth, self.ignores_case) = outside;
+        (!has_end || self.skip(b")")).then_some((tree, depth + 1)).ok_or(Invalid("Missing ')'"))
     }
 
     fn escape(&mut self) -> Result<Hir, BadExpression> {

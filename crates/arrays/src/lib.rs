@@ -8,6 +8,7 @@
 //!     undo         what a script keeps before a write
 //!     slices       the figures of ARINFO
 //!     number       elements as numbers, and the sums of AROP
+//!     grisu        the digits of a double of Redis
 //!     grep, ere    the predicates of ARGREP, and its regular expressions
 //! ```
 //!
@@ -21,6 +22,7 @@ mod directory;
 mod ere;
 mod fields;
 pub mod grep;
+mod grisu;
 pub mod number;
 mod slices;
 #[cfg(test)]

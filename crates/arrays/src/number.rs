@@ -3,14 +3,20 @@
 //! Redis keeps an element as a double if that prints as the same text, and if the last two bits of the double are zero. This shows in
 //! RDB, and in the last digits of sums: such an element counts as its double, and any other as a `long double`.
 
-use crate::Item;
-use datatypes::sorted_set::{format_score, parse_score};
-use datatypes::LongDouble;
+use crate::{grisu, Item};
+use datatypes::sorted_set::{format_score, format_score_digits, parse_score};
+use datatypes::{Decimal, LongDouble};
 
 /// Appends the element that a double of Redis stands for.
 pub fn write_double(number: f64, into: &mut Vec<u8>) {
     let start = into.len();
-    format_score(number, into);
+    // Redis prints a whole number of up to 62 bits with all its digits.
+    if !number.is_finite() || number.fract() == 0.0 && number.abs() <= (1u64 << 62) as f64 {
+        format_score(number, into);
+    } else {
+        let (digits, scale) = grisu::digits(number.abs());
+        format_score_digits(number < 0.0, Decimal::new(digits as i64).as_bytes(), scale, into);
+    }
     if into[start..].iter().all(|&byte| byte == b'-' || byte.is_ascii_digit()) {
         into.extend_from_slice(b".0");
     }

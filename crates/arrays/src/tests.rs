@@ -184,3 +184,21 @@ fn an_expression_takes_linear_time_or_is_refused() {
         Grep::new(&[(Test::Expression, &b"a.{30}c"[..]); 100], false, false).expect("they are small");
     assert_eq!(grep.passes(&text), Err(BadExpression::TooComplex));
 }
+
+#[test]
+fn a_double_gets_the_text_that_redis_gives_it() {
+    for text in [
+        "1880265800801.4062",
+        "-0.0",
+        "12.0",
+        "9.5367431640625e-7",
+        "9999999999999996000000.0",
+        "1e+21",
+        "2e-323",
+        "inf",
+    ] {
+        let mut printed = Vec::new();
+        crate::number::write_double(text.parse().expect("a number"), &mut printed);
+        assert_eq!(printed, text.as_bytes());
+    }
+}

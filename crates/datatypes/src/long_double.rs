@@ -243,6 +243,14 @@ impl LongDouble {
         i64::try_from(if self.negative { -size } else { size }).ok()
     }
 
+    /// Returns the mantissa and the binary exponent of a finite number other than 0.
+    pub fn mantissa_and_exponent(self) -> Option<(u64, i64)> {
+        match self.size {
+            Size::Finite { mantissa, exponent } => Some((mantissa, exponent)),
+            _ => None,
+        }
+    }
+
     /// Returns the same number as a finite double.
     pub fn of_finite(number: f64) -> LongDouble {
         let (fraction, exponent) =

@@ -36,7 +36,7 @@ mod tests;
 pub use iter::Iter;
 pub use large::LargeSortedSet;
 pub use range::{ranks_between, LexBound, LexRange, ScoreRange};
-pub use score::{format as format_score, parse as parse_score};
+pub use score::{format as format_score, lay_out as format_score_digits, parse as parse_score};
 
 use crate::flat;
 use crate::listpack::{self, Item};

@@ -63,9 +63,7 @@ impl ArrayEncoder {
     }
 
     fn string(&mut self, text: &[u8], writer: &mut Writer, into: &mut Vec<u8>) {
-        // Redis might print another double with other last digits than we do. A short and exact one has only one text.
-        let is_safe = |number: &f64| text.len() <= 15 && (number * 256.0).fract() == 0.0;
-        if let Some(number) = as_double(text, &mut self.printed).filter(is_safe) {
+        if let Some(number) = as_double(text, &mut self.printed) {
             write::length(DOUBLE, into);
             return write::binary_double(number, into);
         }

@@ -10,7 +10,8 @@ pub(super) const ARRAYS: &[&str] = &["r1", "r2", "{t}r1", "{t}r2"];
 const PLACES: &[u64] = &[0, 0, 0, 0, 100, 4090, 8_388_600, 1 << 32, (1 << 63) - 10, u64::MAX - 20];
 const LOW_PLACES: usize = 6;
 const ODD_INDEXES: &[&str] = &["-1", "-0", "+3", "007", " 2", "2 ", "", "x", "1.0", "18446744073709551616"];
-/// Parts of regular expressions. Several of them in a row may be wrong.
+/// Parts of regular expressions. Several of them in a row may be wrong. Anchors are in groups, because Redis demands
+/// even one that is optional.
 const EXPRESSIONS: &[&str] = &[
     "a",
     "b",
@@ -21,8 +22,8 @@ const EXPRESSIONS: &[&str] = &[
     "l",
     ".",
     ".",
-    "^",
-    "$",
+    "(^.)",
+    "(.$)",
     "*",
     "+",
     "?",
@@ -40,8 +41,9 @@ const EXPRESSIONS: &[&str] = &[
     "\\W",
     "\\s",
     "\\.",
-    "\\<",
-    "\\>",
+    "(\\<.)",
+    "(.\\>)",
+    "(?i)",
     "\\x31",
     "{2}",
     "{1,2}",
@@ -129,6 +131,11 @@ impl Generator {
         match self.random.below(6) {
             0 => number.to_string().into(),
             1 => (number << self.random.below(48)).to_string().into(),
+            3 if self.random.one_in(3) => {
+                // Redis keeps such a number as a double if it prints the same digits.
+                let bits = (1000 + self.random.below(100) as u64) << 52 | self.random.next_u64() >> 14 << 2;
+                format!("{}", f64::from_bits(bits)).into()
+            }
             2 => format!("{:?}", number as f64 / *self.random.pick(&[1.0, 4.0, 10.0, 1e3, 1e9])).into(),
             // Redis takes a zero byte for the end of a text in some expressions.
             _ => self.value().into_iter().filter(|&byte| byte != 0).collect(),

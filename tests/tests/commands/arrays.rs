@@ -190,3 +190,23 @@ fn replies_without_strings_obey_the_limit_of_buffers() {
     assert!(reply.is_error() || reply.items().iter().any(Value::is_error), "100 MB of nulls do not fit");
     assert_eq!(call(&mut client, "ARGETRANGE none 0 999").items().len(), 1000);
 }
+
+#[test]
+fn stored_files_in_our_own_formats_are_read_as_ever() {
+    let files: [&[u8]; 2] = [
+        include_bytes!("../../../crates/native-snapshot/tests/data/array.ringslot"),
+        include_bytes!("../../../crates/rdb/tests/data/array_for_valkey.rdb"),
+    ];
+    for file in files {
+        let stopped = Setup::subject(1).start().stop();
+        std::fs::write(stopped.dir().join("dump.rdb"), file).expect("the folder is ours");
+        let server = stopped.start_again();
+        let mut client = server.client();
+        let elements = call(&mut client, &format!("ARMGET seats 10 11 12 13 {LAST}"));
+        assert_eq!(
+            Vec::from_iter(elements.items().iter().map(Value::text)),
+            ["ann", "12", "1.5", "a-longer-string", "last"]
+        );
+        assert_eq!(["ARCOUNT seats", "ARNEXT seats"].map(|line| call(&mut client, line).integer()), [5, 11]);
+    }
+}

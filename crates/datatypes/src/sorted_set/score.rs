@@ -51,12 +51,14 @@ fn format_digits(score: f64, into: &mut Vec<u8>) {
         digits[count] = byte;
         count += 1;
     }
-    let digits = &digits[..count];
-    let count = count as i64;
-    // The score is `digits * 10^scale`.
-    let scale = exponent - (count - 1);
+    lay_out(score < 0.0, &digits[..count], exponent - (count as i64 - 1), into);
+}
 
-    if score < 0.0 {
+/// Appends the number `digits * 10^scale` in the notation that Redis chooses for a score.
+pub fn lay_out(is_negative: bool, digits: &[u8], scale: i64, into: &mut Vec<u8>) {
+    let count = digits.len() as i64;
+    let exponent = scale + count - 1;
+    if is_negative {
         into.push(b'-');
     }
     if scale >= 0 && exponent < count + 7 {
