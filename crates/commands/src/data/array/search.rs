@@ -136,7 +136,7 @@ pub(super) fn argrep(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 /// AROP key start end (SUM | MIN | MAX | AND | OR | XOR | MATCH value | USED)
 pub(super) fn arop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let ((one, other), word) = (bounds(args)?, args.get(4));
+    let ((from, to), word) = (bounds(args)?, args.get(4));
     let operation = named(&OPERATIONS, word);
     let wanted = match args.len() {
         6 if is(word, "MATCH") => Some(args.get(5)),
@@ -147,7 +147,8 @@ pub(super) fn arop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     };
     let (mut total, mut count, mut printed) = (Total::None, 0, Vec::new());
     if let Some(array) = array_of(cx, args)? {
-        array.scan(one.min(other), one.max(other), |_, element| {
+        // The direction shows in the rounding of a sum.
+        array.scan(from, to, |_, element| {
             match operation {
                 Some(operation) => total = operation.apply(total, element, &mut printed),
                 None => count += u64::from(wanted.is_none_or(|wanted| element.is(wanted))),
