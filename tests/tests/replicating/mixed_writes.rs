@@ -244,6 +244,9 @@ fn ringslot_has_the_data_of_a_peer(peer: &Program) {
     assert!(!client.call(&["BGREWRITEAOF"]).is_error());
     let is_over = || (info(&mut client, "persistence", "aof_rewrite_in_progress") == "0").then_some(());
     wait::until(PATIENCE, is_over).expect("the rewrite ends");
+    // These commands lack the pending entries of streams that were deleted, so the peer itself loads less than it had.
+    let primary = primary.stop().start_again();
+    let data = contents(&primary);
     mix.compare(&data, &primary.stop().replaced_by(&Program::subject()).start_again());
 }
 
