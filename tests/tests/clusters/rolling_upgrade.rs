@@ -274,7 +274,9 @@ fn send_random_commands(seed: u64, ports: &[u16], end: &Receiver<()>) -> usize {
         let further = further.filter(|args| !args[0].starts_with("TS.") && !args[0].starts_with("AR"));
         let further = further.map(|args| args.into_iter().map(String::into_bytes).collect());
         for (number, args) in usual.chain(further).enumerate() {
+            // The last release has no arrays.
             if is_forgotten(&args)
+                || args[0].to_ascii_uppercase().starts_with(b"AR")
                 || LEFT_OUT.iter().any(|name| args[0].eq_ignore_ascii_case(name.as_bytes()))
             {
                 continue;
