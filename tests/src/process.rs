@@ -101,6 +101,11 @@ pub fn interrupt(pid: u32) {
     signal(pid, Signal::INT);
 }
 
+/// Tells a process that its terminal is closed (SIGHUP).
+pub fn hang_up(pid: u32) {
+    signal(pid, Signal::HUP);
+}
+
 /// Ends a process at once (SIGKILL).
 pub fn kill(pid: u32) {
     signal(pid, Signal::KILL);

@@ -29,12 +29,13 @@ mod marker;
 mod nodes;
 mod report;
 mod shard;
+mod tally;
 mod tracker;
 
-use fault::Fault;
+use fault::{Fault, Step};
 use follower::Follower;
 use nodes::{Purpose, Side, Url};
-use report::Report;
+use report::{Progress, Report};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::error::Error;
 use std::path::PathBuf;
@@ -43,9 +44,12 @@ use std::sync::atomic::AtomicBool;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// How often a standby tries to reach its sides at its start.
+const OPEN_EVERY: Duration = Duration::from_secs(1);
+
 const URLS: &str = "\
 URLs:
-  redis://[user[:password]@]host:port[,host:port..]      a single server, or seed nodes of a cluster
+  redis://[user[:password]@]host:port[,host:port..]      a server and its replicas, or nodes of a cluster
   redis+sentinel://[user[:password]@]host:port,../name   Sentinels, and the name of their primary
   rediss://.. and rediss+sentinel://..                   the same with TLS
 Options follow a question mark, with & between them:
@@ -73,10 +77,13 @@ pub struct Options {
     /// Begin even if the source seems to have lost data that the target has
     #[arg(long)]
     allow_empty: bool,
+    /// Let the target evict keys, as a cache does
+    #[arg(long)]
+    allow_evictions: bool,
     /// Use SCAN, DUMP and keyspace events, and do not try PSYNC
     #[arg(long)]
     scan: bool,
-    /// At SIGINT or SIGTERM, exit at once and leave the target to the next run
+    /// Wait for sides that are down at the start. At SIGINT or SIGTERM, exit at once and leave the target to the next run
     #[arg(long)]
     standby: bool,
     /// Leave out the definitions of search indexes
@@ -98,10 +105,10 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     // The URLs are not parsed by clap, whose errors would repeat a password.
     let from = Url::parse(&options.from).map_err(|why| format!("--from: {why}"))?;
     let to = Url::parse(&options.to).map_err(|why| format!("--to: {why}"))?;
-    let source = Side::open("source", from, Purpose::Reading)?;
-    let target = Side::open("target", to, if options.compare { Purpose::Reading } else { Purpose::Writing })?;
     if options.compare {
-        return Ok(compare::run(source, target, options.skip_indexes)?);
+        let (source, target) =
+            (Side::open("source", from, Purpose::Reading)?, Side::open("target", to, Purpose::Reading)?);
+        return Ok(compare::run(source, target, options)?);
     }
     let directory = options.spool_dir.clone().or_else(|| std::env::var_os("TMPDIR").map(PathBuf::from));
     let room = changes::Room {
@@ -120,6 +127,15 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         )?;
         signal_hook::flag::register(signal, is_ending.clone())?;
     }
+    let (source, target) = loop {
+        match open_sides(&from, &to, options) {
+            Err(Fault::Passing(why)) if options.standby => {
+                report.show(Progress { obstacle: Some(why), ..Progress::default() });
+                std::thread::sleep(OPEN_EVERY);
+            }
+            sides => break sides?,
+        }
+    };
     let never = AtomicBool::new(false);
     Follower::new(options, source, target, room, report).run(if options.standby {
         &never
@@ -127,4 +143,19 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         &is_ending
     })?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the source and the target. Fails if the source may have a server that the mirror would leave out.
+fn open_sides(from: &Url, to: &Url, options: &Options) -> Step<(Side, Side)> {
+    let mut source = Side::open("source", from.clone(), Purpose::Reading)?;
+    let mut target = Side::open("target", to.clone(), Purpose::Writing)?;
+    if let Err(unknown) = source.refuse_unknown_hosts() {
+        // An earlier run with this URL has seen all of its hosts.
+        source.survey()?;
+        target.survey()?;
+        if !marker::Marker::new(&mut source, &mut target, options)?.is_resumed {
+            return Err(unknown);
+        }
+    }
+    Ok((source, target))
 }

@@ -6,7 +6,11 @@ mod data;
 mod ending;
 mod following;
 mod guards;
+mod hosts;
 mod indexes;
+mod memory;
+mod other_writers;
+mod sparing;
 mod under_load;
 mod writer;
 

@@ -173,7 +173,9 @@ fn no_touch(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 
 /// CLIENT CAPA capability [capability ...]. Unknown ones are ignored, because clients name all that they have.
 fn capa(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    cx.session.follows_redirects |= args.from(2).iter().any(|name| name.eq_ignore_ascii_case(b"redirect"));
+    let has = |wanted: &[u8]| args.from(2).iter().any(|name| name.eq_ignore_ascii_case(wanted));
+    cx.session.follows_redirects |= has(b"redirect");
+    cx.session.crosses_slots |= has(b"cross-slot");
     reply.ok();
     Ok(())
 }

@@ -54,6 +54,8 @@ pub struct Session {
     pub no_touch: bool,
     /// Whether a standalone replica may send the client to its primary (CLIENT CAPA REDIRECT).
     pub follows_redirects: bool,
+    /// Whether the client wants to use keys of several slots together, as at a plain port (CLIENT CAPA cross-slot).
+    pub crosses_slots: bool,
     /// Whether the client sees expired keys while `import-mode` is on (CLIENT IMPORT-SOURCE).
     pub is_import_source: bool,
     /// Whether the connection is closed once the reply to the current command is sent (QUIT, protocol errors).
@@ -229,6 +231,7 @@ impl Session {
             no_evict: false,
             no_touch: false,
             follows_redirects: false,
+            crosses_slots: false,
             is_import_source: false,
             close: false,
             has_overrun: false,

@@ -49,8 +49,9 @@ impl Engine {
                 || are_channels && self.serves_channels_as_replica(routing, slot)
                 || self.reads_on_replica(routing, session) && !writes && routing.replicates(slot)
         };
-        let (mut first, mut is_crossed, mut may_cross) =
-            (None, false, self.config.cluster_allow_cross_slot() && !are_channels);
+        let crosses =
+            self.config.cluster_allow_cross_slot() || session.crosses_slots && self.settings.cross_slot;
+        let (mut first, mut is_crossed, mut may_cross) = (None, false, crosses && !are_channels);
         let mut must_wait = false;
         request.for_each_command(session, |db, row, args| {
             let _ = row.for_each_key(args, |at| {

@@ -219,6 +219,7 @@ pub struct Section {
     family: Family,
     is_tls: bool,
     is_plain: bool,
+    crosses_slots: bool,
 }
 
 impl Section {
@@ -237,6 +238,7 @@ impl Section {
             family,
             is_tls,
             is_plain,
+            crosses_slots: session.crosses_slots,
         }
     }
 
@@ -255,6 +257,7 @@ impl Section {
         session.family = self.family;
         session.is_tls = self.is_tls;
         session.is_plain = self.is_plain;
+        session.crosses_slots = self.crosses_slots;
     }
 }
 

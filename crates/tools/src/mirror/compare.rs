@@ -1,10 +1,11 @@
 //! `ringslot mirror --compare`: tells how the target differs from the source, and writes nothing.
 
-use super::copy::{Compared, Difference, Sweep};
+use super::copy::{Compared, Difference, Sweep, MISSING};
 use super::definitions::Definitions;
 use super::fault::{Fault, Step};
 use super::nodes::Side;
 use super::report::say;
+use super::Options;
 use crate::members::{ranges, AGREE_WITHIN, PAUSE};
 use slot::SlotSet;
 use std::collections::BTreeSet;
@@ -14,18 +15,19 @@ use std::time::Instant;
 /// How many differences are named.
 const NAMED: u64 = 100;
 
-pub fn run(mut source: Side, mut target: Side, skips_indexes: bool) -> Step<ExitCode> {
+pub fn run(mut source: Side, mut target: Side, options: &Options) -> Step<ExitCode> {
+    source.refuse_unknown_hosts()?;
     survey_at_rest(&mut source)?;
     survey_at_rest(&mut target)?;
     source.refuse_same(&target)?;
-    let (mut keys, mut differences) = (0, 0);
+    let (mut keys, mut differences, mut missing) = (0, 0, 0);
     let mut tell = |difference: &str| {
         differences += 1;
         if differences <= NAMED {
             say(difference);
         }
     };
-    let (_, changes) = Definitions::new(skips_indexes).compare(&mut source, &mut target)?;
+    let (_, changes) = Definitions::new(options.skip_indexes).compare(&mut source, &mut target)?;
     let subjects: BTreeSet<_> =
         changes.into_iter().map(|change| (change.subject, change.is_surplus)).collect();
     for (subject, is_surplus) in subjects {
@@ -38,14 +40,22 @@ pub fn run(mut source: Side, mut target: Side, skips_indexes: bool) -> Step<Exit
     while let Some(compared) = sweep.step(&mut source, &mut target, &SlotSet::full())? {
         keys += compared.len();
         for Compared { key, result } in compared {
-            if let (_, Some(Difference::Plain(difference))) = result? {
-                tell(&format!("{key} {difference}"));
+            match result?.1 {
+                Some(MISSING) if options.allow_evictions => missing += 1,
+                Some(Difference::Plain(difference)) => tell(&format!("{key} {difference}")),
+                _ => {}
             }
         }
     }
     survey_at_rest(&mut source)?;
     survey_at_rest(&mut target)?;
+    if missing > 0 && target.evicted_keys() == 0 {
+        tell(&format!("{missing} keys are missing in the target, which has evicted none"));
+    }
     match differences {
+        0 if missing > 0 => say(&format!(
+            "Compared {keys} keys: {missing} are missing in the target, which evicts keys. The others are equal."
+        )),
         0 => say(&format!("Compared {keys} keys: both sides are equal.")),
         _ => say(&format!("Compared {keys} keys. Differences: {differences}.")),
     }

@@ -2,6 +2,7 @@
 
 mod census;
 mod copier;
+mod crowding;
 mod dumps;
 mod equality;
 mod load;
@@ -9,6 +10,6 @@ mod sweep;
 
 pub use copier::Copier;
 pub use dumps::ask_each;
-pub use equality::Difference;
+pub use equality::{Difference, MISSING};
 pub use load::Load;
 pub use sweep::{Compared, Sweep};

@@ -14,6 +14,8 @@ pub struct Ending {
     quiet_since: Instant,
     written: Option<Key>,
     has_compared: bool,
+    /// When the rests of large keys are ended next.
+    hurries_at: Instant,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -25,7 +27,7 @@ pub enum Next {
 
 impl Ending {
     pub fn new(now: Instant) -> Ending {
-        Ending { quiet_since: now, written: None, has_compared: false }
+        Ending { quiet_since: now, written: None, has_compared: false, hurries_at: now + QUIET }
     }
 
     /// Returns a key that shows that writers are still at work.
@@ -35,6 +37,15 @@ impl Ending {
 
     pub fn handle_write(&mut self, key: Key, now: Instant) {
         *self = Ending { written: Some(key), ..Ending::new(now) };
+    }
+
+    /// Returns true once for each second without writes. A dump delays no client then, and the switch waits for it.
+    pub fn poll_hurry(&mut self, now: Instant) -> bool {
+        let is_due = now >= self.hurries_at;
+        if is_due {
+            self.hurries_at = now + QUIET;
+        }
+        is_due
     }
 
     /// Returns the next step, given that the target has all changes that were seen before `caught_up_to`.

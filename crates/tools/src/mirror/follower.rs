@@ -5,14 +5,15 @@
 //! 2. Keys are dumped only while all shards are in step with the last survey. So no older snapshot overwrites a dump, and the
 //!    offsets of a dump are those of the stream that is followed.
 //! 3. While the source is down, what it has sent before still reaches the target.
+//! 4. Once another client has written to the target, no snapshot, sweep or flush overwrites its keys, except with `--replace`.
 
 use super::changes::Room;
-use super::copy::{Compared, Copier, Difference, Sweep};
+use super::copy::{Compared, Copier, Difference, Sweep, MISSING};
 use super::definitions::Definitions;
 use super::ending::{Ending, Next};
 use super::fault::{Fault, Step};
 use super::lineage::Lineage;
-use super::marker::Marker;
+use super::marker::{Marker, REMEDY};
 use super::nodes::Side;
 use super::report::{say, Progress, Report};
 use super::shard::{Feeding, Shard};
@@ -32,6 +33,8 @@ const IDLE: Duration = Duration::from_millis(5);
 const RETRY: Duration = Duration::from_millis(100);
 /// How long the start waits for a side whose nodes answer, but do not serve.
 const START_WITHIN: Duration = Duration::from_secs(30);
+/// How long the end of a slot move may take to explain writes that the mirror has not sent.
+const MOVE_WITHIN: Duration = Duration::from_secs(60);
 /// How many shards are asked for a snapshot at a time. All but one wait in their spools.
 const SNAPSHOTS_AT_ONCE: usize = 4;
 
@@ -39,7 +42,6 @@ pub struct Follower<'a> {
     options: &'a Options,
     source: Side,
     copier: Copier,
-    marker: Marker,
     feeding: Feeding,
     shards: Vec<Shard>,
     sweep: Option<Sweep>,
@@ -52,6 +54,8 @@ pub struct Follower<'a> {
     definitions_at: Instant,
     /// Since when the surveys of the source have failed.
     failing_since: Option<Instant>,
+    /// Since when rule 4 has held a copy back.
+    held_since: Option<Instant>,
     writes: u64,
 }
 
@@ -60,8 +64,7 @@ impl<'a> Follower<'a> {
         Follower {
             options,
             source,
-            copier: Copier::new(target),
-            marker: Marker::default(),
+            copier: Copier::new(target, options.allow_evictions),
             feeding: Feeding { room, uses_psync: !options.scan },
             shards: Vec::new(),
             sweep: None,
@@ -72,6 +75,7 @@ impl<'a> Follower<'a> {
             survey_at: Instant::now(),
             definitions_at: Instant::now(),
             failing_since: None,
+            held_since: None,
             writes: 0,
         }
     }
@@ -80,9 +84,17 @@ impl<'a> Follower<'a> {
     pub fn run(mut self, is_ending: &AtomicBool) -> Step {
         let began = Instant::now();
         while let Err(fault) = self.start() {
-            match began.elapsed() < START_WITHIN {
+            match self.options.standby || began.elapsed() < START_WITHIN {
                 true => self.outlast(fault)?,
                 false => return Err(fault),
+            }
+        }
+        for side in [&self.source, &self.copier.target] {
+            for why in side.unknown_hosts() {
+                self.report.note(&format!(
+                    "The mirror cannot tell whether a host belongs to the {}: {why}",
+                    side.name
+                ));
             }
         }
         loop {
@@ -113,11 +125,11 @@ impl<'a> Follower<'a> {
         source.survey()?;
         target.survey()?;
         source.refuse_same(target)?;
-        self.marker = Marker::new(source, target, self.options.replace)?;
+        self.copier.marker = Marker::new(source, target, self.options)?;
         if !self.options.allow_empty {
-            self.marker.lineage.check(source, target)?;
+            self.copier.marker.lineage.check(source, target)?;
         }
-        self.marker.lineage = Lineage::of(source);
+        self.copier.marker.lineage = Lineage::of(source);
         Ok(())
     }
 
@@ -127,23 +139,49 @@ impl<'a> Follower<'a> {
         }
         let began = Instant::now();
         let mut has_worked = self.follow()?;
+        if self.ending.as_mut().is_some_and(|ending| ending.poll_hurry(Instant::now())) {
+            self.copier.tracker.end_rests();
+        }
         if self.are_sides_well() && began >= self.definitions_at {
             self.copy_definitions()?;
         }
         // Copying gets as much time as following, so that it ends under any load.
         let until = Instant::now() + began.elapsed();
-        while self.copier.target.trouble().is_none() && (self.load_some()? || self.sweep_some()?) {
+        while self.copier.target.trouble().is_none()
+            && self.may_copy()?
+            && (self.load_some()? || self.sweep_some()?)
+        {
             has_worked = true;
             if Instant::now() >= until {
                 break;
             }
         }
         if !has_worked {
+            self.copier.marker.settle(&mut self.copier.target)?;
             sleep(IDLE);
             // Without other work, a slow survey delays nothing.
             self.survey_at = self.survey_at.min(Instant::now() + SURVEY_EVERY);
         }
         self.copier.target.trouble().map_or(Ok(()), |why| Err(Fault::Passing(why.into())))
+    }
+
+    /// Rule 4. Fails if a copy is due that must not be made.
+    fn may_copy(&mut self) -> Step<bool> {
+        let tracker = &self.copier.tracker;
+        let is_due = !tracker.stale().is_empty()
+            || !tracker.swept().is_empty()
+            || self.shards.iter().any(Shard::has_snapshot);
+        if self.options.replace || !self.copier.marker.has_other_writers() || !is_due {
+            self.held_since = None;
+            return Ok(true);
+        }
+        let held = self.held_since.get_or_insert_with(Instant::now).elapsed();
+        match self.copier.target.nodes().len() > 1 && held < MOVE_WITHIN {
+            true => Ok(false),
+            false => Err(Fault::Fatal(format!(
+                "Other clients have written to the target, so the mirror stops. {REMEDY}"
+            ))),
+        }
     }
 
     /// Surveys both sides. Fails if the target cannot be written.
@@ -168,10 +206,18 @@ impl<'a> Follower<'a> {
     }
 
     fn survey_target(&mut self) -> Step {
-        let mut changes = self.copier.target.survey()?;
-        if let Some(node) = changes.evicting {
+        let Copier { target, marker, .. } = &mut self.copier;
+        let (had_trouble, had_other_writers) = (target.trouble().is_some(), marker.has_other_writers());
+        let mut changes = target.survey()?;
+        marker.handle_survey(target, &changes, had_trouble);
+        if marker.has_other_writers() && !had_other_writers {
+            self.report.note(
+                "The target has got writes that the mirror has not sent. The source's writes overwrite them.",
+            );
+        }
+        if let Some(node) = changes.evicting.as_ref().filter(|_| !self.options.allow_evictions) {
             return Err(Fault::Fatal(format!(
-                "{node} of the target has evicted keys. Raise its maxmemory, and start again."
+                "{node} of the target has evicted keys. Raise its maxmemory, and start again. For a cache, add --allow-evictions."
             )));
         }
         if !changes.lost.is_empty() {
@@ -180,7 +226,6 @@ impl<'a> Follower<'a> {
                 changes.lost.len()
             ));
             self.copier.tracker.doubt_slots(&changes.lost);
-            self.marker.handle_loss(&changes.lost);
         }
         // SCAN may miss the keys of a slot that moves.
         let mut listed = std::mem::replace(&mut self.flushed, SlotSet::new());
@@ -190,7 +235,7 @@ impl<'a> Follower<'a> {
         }
         changes.moved.intersect_with(&listed);
         self.copier.tracker.doubt_slots(&changes.moved);
-        self.marker.keep(&mut self.copier.target)
+        self.copier.marker.keep(&mut self.copier.target)
     }
 
     fn survey_source(&mut self) -> Step {
@@ -198,11 +243,11 @@ impl<'a> Follower<'a> {
         self.source.survey()?;
         // The source's name or address may have been given to the target.
         self.source.refuse_same(&self.copier.target)?;
-        match self.marker.lineage.check(&mut self.source, &mut self.copier.target) {
+        match self.copier.marker.lineage.check(&mut self.source, &mut self.copier.target) {
             lost @ Err(Fault::Fatal(_)) => return self.drain().and(lost),
             checked => checked?,
         }
-        self.marker.lineage = Lineage::of(&self.source);
+        self.copier.marker.lineage = Lineage::of(&self.source);
         let source = &self.source;
         let (mut former, mut new) = (std::mem::take(&mut self.shards), Vec::new());
         for node in source.nodes().iter().filter(|node| !node.slots.is_empty()) {
@@ -278,7 +323,7 @@ impl<'a> Follower<'a> {
     }
 
     fn copy_definitions(&mut self) -> Step {
-        let (began, marker) = (Instant::now(), &mut self.marker);
+        let (began, marker) = (Instant::now(), &mut self.copier.marker);
         let copied =
             self.definitions.copy(&mut self.source, &mut self.copier.target, marker, self.options.replace);
         self.definitions_at = Instant::now() + DEFINITIONS_EVERY.max(began.elapsed() * 10);
@@ -289,7 +334,9 @@ impl<'a> Follower<'a> {
     fn load_some(&mut self) -> Step<bool> {
         let begun = self.shards.iter_mut().position(|shard| shard.load().is_some());
         match begun.or_else(|| self.shards.iter().position(Shard::has_snapshot)) {
-            Some(index) => self.shards[index].load_some(&mut self.copier, &self.feeding.room),
+            Some(index) => {
+                self.shards[index].load_some(&mut self.source, &mut self.copier, &self.feeding.room)
+            }
             None => Ok(false),
         }
     }
@@ -308,7 +355,12 @@ impl<'a> Follower<'a> {
             return Ok(false);
         }
         if self.copier.tracker.swept().is_empty() {
-            let slots = self.sweepable();
+            let (slots, has_everything) = (self.sweepable(), self.is_settled());
+            self.copier.crowding.handle_end_of_copies(has_everything);
+            // One key is the marker.
+            if !slots.is_empty() && self.copier.target.keys() > 1 {
+                self.copier.crowding.handle_old_keys();
+            }
             self.copier.tracker.begin_sweep(&slots);
             self.sweep = (!slots.is_empty()).then(|| Sweep::new(&self.source, &self.copier.target, &slots));
         }
@@ -333,7 +385,10 @@ impl<'a> Follower<'a> {
             match result {
                 Ok((dump, Some(difference))) => {
                     // Only differences show the writers whose commands cause no events.
-                    if let Some(ending) = self.ending.as_mut().filter(|_| difference != Difference::Slight) {
+                    let is_evicted = difference == MISSING && self.may_have_evicted();
+                    if let Some(ending) =
+                        self.ending.as_mut().filter(|_| difference != Difference::Slight && !is_evicted)
+                    {
                         ending.handle_write(key.clone(), Instant::now());
                     }
                     self.copier.write_dump(key, dump)?;
@@ -344,6 +399,10 @@ impl<'a> Follower<'a> {
             }
         }
         self.copier.flush()
+    }
+
+    fn may_have_evicted(&self) -> bool {
+        self.options.allow_evictions && self.copier.target.evicted_keys() > 0
     }
 
     /// Returns the time before which all shards' changes have been handled.
@@ -362,6 +421,8 @@ impl<'a> Follower<'a> {
         if !self.is_ready_to_finish() {
             return Ok(false);
         }
+        self.source.check_hosts()?;
+        self.copier.target.check_hosts()?;
         self.copy_definitions()?;
         self.copier.target.await_replicas()?;
         // A failover or a write meanwhile means more work.
@@ -370,8 +431,11 @@ impl<'a> Follower<'a> {
         if !self.is_ready_to_finish() {
             return Ok(false);
         }
-        self.marker.remove(&mut self.copier.target)?;
-        say("The target has all writes of the source. Point the applications to the target.");
+        self.copier.marker.remove(&mut self.copier.target)?;
+        let except = if self.may_have_evicted() { ", except in the keys that it has evicted" } else { "" };
+        say(&format!(
+            "The target has all writes of the source{except}. Point the applications to the target."
+        ));
         Ok(true)
     }
 
@@ -394,6 +458,9 @@ impl<'a> Follower<'a> {
         let tracker = &self.copier.tracker;
         if let Some(why) = self.source.trouble() {
             return Some(why.into());
+        }
+        if self.held_since.is_some() {
+            return Some("other clients have written to the target, unless its slots are moving".into());
         }
         if let Some(fault) = self.shards.iter().find_map(Shard::end) {
             return Some(fault.to_string());

@@ -5,19 +5,35 @@
 //! 2. A source with the key is refused, so only one direction runs at a time.
 //! 3. A new run writes its number into the key, and closes the connections of the old one. That looks at the key before it writes
 //!    again, and stops.
+//! 4. A run that is killed leaves the key, and the switch may follow all the same. So the key has a [`Tally`], by which a later run
+//!    notices the writes of applications.
 
-use super::fault::{Fault, Step};
+use super::fault::{code, Fault, Step};
 use super::lineage::Lineage;
-use super::nodes::{Listing, Side};
+use super::nodes::{Changes, Info, Listing, Pipeline, Side};
+use super::tally::{Count, Tally, Writers};
+use super::Options;
 use crate::restore::payloads::now_ms;
-use resp::Response;
+use resp::{write_command, Response};
 use serde::{Deserialize, Serialize};
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
+use std::time::{Duration, Instant};
 
 const KEY: &str = "ringslot:mirror";
 const VERSION: u32 = 1;
+pub const REMEDY: &str =
+    "With --replace, the mirror overwrites its keys, and deletes those that the source does not have.";
+/// After a pause of this length, the tally is made exact.
+const PAUSE: Duration = Duration::from_millis(25);
+/// The surveys until commands of a broken connection or of an earlier run cannot arrive any more: one that closes such
+/// connections, and one that counts what they have brought.
+const UNSURE_SURVEYS: u8 = 2;
+/// Replaces the key's value in a target that is full, which the mirror has to claim before it can delete keys there.
+const SET_IF_EQUAL: &str = "#!lua flags=allow-oom
+if (redis.call('GET', KEYS[1]) or '') ~= ARGV[1] then return redis.error_reply('TRYAGAIN the key has changed') end
+return redis.call('SET', KEYS[1], ARGV[2])";
 
 /// The value of the key, as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,8 +46,32 @@ pub struct Marker {
     pub lineage: Lineage,
     /// The libraries and indexes that the source has had. Only these are deleted when it has them no more.
     pub definitions: BTreeSet<String>,
+    /// Release 0.8 writes none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    tally: Option<Tally>,
     #[serde(skip)]
     claim: Claim,
+    #[serde(skip)]
+    own: OwnWrites,
+    /// Whether an earlier run has had the same source.
+    #[serde(skip)]
+    pub is_resumed: bool,
+    /// If the target may evict keys: how many the key's node had evicted before the key was last seen.
+    #[serde(skip)]
+    evicted_keys: Option<u64>,
+}
+
+/// The writes of this run since the last survey.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct OwnWrites {
+    survey: Tally,
+    sent: u64,
+    /// How many of them the key allows.
+    allowed: u64,
+    last_at: Option<Instant>,
+    /// How many surveys have to pass until all commands of broken connections are counted, and all of earlier runs.
+    unsure_surveys: u8,
+    blind_surveys: u8,
 }
 
 /// What this run expects to find in the key.
@@ -79,67 +119,187 @@ fn read(target: &mut Side) -> Step<Option<Marker>> {
     }
 }
 
+/// Returns whether the target has other keys than this one.
+fn has_keys(target: &mut Side) -> Step<bool> {
+    Ok(Listing::new(target, &SlotSet::full()).count(target, 1)? > 0)
+}
+
 impl Marker {
     /// Returns the marker of a new run, and writes nothing. Fails if the target must not be overwritten from this source.
-    pub fn new(source: &mut Side, target: &mut Side, replaces: bool) -> Step<Marker> {
+    pub fn new(source: &mut Side, target: &mut Side, options: &Options) -> Step<Marker> {
         if call(source, &["EXISTS", KEY])? != Response::Integer(0) {
             return Err(in_source());
         }
         let (name, found) = (source.url.name(), read(target)?);
         let fresh = now_ms() * 1000 + RandomState::new().hash_one(0) % 1000;
         let run = found.as_ref().map_or(fresh, |found| fresh.max(found.run.saturating_add(1)));
-        let remedy = "With --replace, the mirror overwrites its keys, and deletes those that the source does not have.";
         let earlier = match found {
-            Some(found) if found.source == name => found,
-            _ if replaces => Marker::default(),
+            Some(found) if found.source == name => {
+                if !options.replace {
+                    found.check_writers(target, options.standby)?;
+                }
+                Marker { is_resumed: true, ..found }
+            }
+            _ if options.replace => Marker::default(),
             Some(found) => {
-                return Err(Fault::Fatal(format!("The target is a mirror of {:?}. {remedy}", found.source)))
+                return Err(Fault::Fatal(format!("The target is a mirror of {:?}. {REMEDY}", found.source)))
             }
-            None if Listing::new(target, &SlotSet::full()).count(target, 1)? > 0 => {
-                return Err(Fault::Fatal(format!("The target has keys. {remedy}")))
-            }
+            None if has_keys(target)? => return Err(Fault::Fatal(format!("The target has keys. {REMEDY}"))),
             None => Marker::default(),
         };
-        Ok(Marker { version: VERSION, source: name, run, ..earlier })
+        let own = OwnWrites { blind_surveys: UNSURE_SURVEYS, ..OwnWrites::default() };
+        let evicted_keys = options.allow_evictions.then_some(0);
+        Ok(Marker { version: VERSION, source: name, run, tally: None, own, evicted_keys, ..earlier })
     }
 
-    /// Notes that these slots of the target may have lost writes.
-    pub fn handle_loss(&mut self, slots: &SlotSet) {
-        if self.claim == Claim::Held && slots.contains(its_slot()) {
+    /// Rule 4. Nobody watches a standby, so it goes on unless there is a sign of other writers.
+    fn check_writers(&self, target: &mut Side, is_standby: bool) -> Step {
+        let counts = Count::of(target.nodes(), &SlotSet::new());
+        let finding = match self.tally.as_ref().map_or(Writers::Unknown, |tally| tally.writers(&counts)) {
+            Writers::Others => "Other clients have written to the target since an earlier run of the mirror",
+            Writers::Unknown if !is_standby => {
+                "The mirror cannot tell whether other clients have written to the target since its earlier run"
+            }
+            _ => return Ok(()),
+        };
+        match has_keys(target)? {
+            true => Err(Fault::Fatal(format!(
+                "{finding}. If applications use the target, delete the key {KEY} there, and do not start the mirror again. {REMEDY}"
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    /// Returns whether another client has written to the target during this run.
+    pub fn has_other_writers(&self) -> bool {
+        self.own.survey.is_exceeded
+    }
+
+    /// Takes a survey of the target. `had_trouble` says that some commands before it may not have arrived yet.
+    pub fn handle_survey(&mut self, target: &Side, changes: &Changes, had_trouble: bool) {
+        if self.claim == Claim::Held && changes.lost.contains(its_slot()) {
             self.claim = Claim::Shaken;
         }
+        let own = &mut self.own;
+        let growth = own.survey.growth(&Count::of(target.nodes(), &changes.lost));
+        // A node that imports slots counts their keys as writes, and does not tell before the slots are its own.
+        let has_moved = changes.lost.is_empty() && !changes.moved.is_empty();
+        let is_exceeded = own.survey.is_exceeded || own.blind_surveys == 0 && growth > own.sent;
+        own.survey = Tally::new(&Count::of(target.nodes(), &SlotSet::new()), is_exceeded && !has_moved);
+        own.unsure_surveys = if had_trouble { UNSURE_SURVEYS } else { own.unsure_surveys }.saturating_sub(1);
+        own.sent = if own.unsure_surveys > 0 { own.sent.saturating_sub(growth) } else { 0 };
+        own.allowed = own.sent;
+        own.blind_surveys = match self.claim {
+            Claim::Unwritten => UNSURE_SURVEYS - 1,
+            _ => own.blind_surveys.saturating_sub(1),
+        };
+    }
+
+    /// Lets the key allow so many more writes. If that fails, the target is in trouble, and so gets none.
+    pub fn announce(&mut self, target: &mut Side, writes: u64) {
+        if writes == 0 || target.trouble().is_some() {
+            return;
+        }
+        let before = self.own.sent;
+        (self.own.sent, self.own.last_at) = (before.saturating_add(writes), Some(Instant::now()));
+        if self.own.sent > self.own.allowed {
+            self.own.allowed = self.own.sent.saturating_add(before);
+            if let Err(fault) = self.store(target) {
+                self.own.sent = self.own.sent.saturating_sub(writes);
+                target.set_trouble(&fault.to_string());
+            }
+        }
+    }
+
+    /// Takes back what the key allows beyond the writes that were sent, once these have paused.
+    pub fn settle(&mut self, target: &mut Side) -> Step {
+        let own = &mut self.own;
+        if own.allowed > own.sent && own.last_at.is_none_or(|at| at.elapsed() >= PAUSE) {
+            own.allowed = own.sent;
+            self.store(target)?;
+        }
+        Ok(())
     }
 
     /// Brings the key up to date. Fails if the target does not belong to this run any more.
     pub fn keep(&mut self, target: &mut Side) -> Step {
-        let has_keys = target.nodes()[target.home(its_slot())].keys > 0;
-        let is_outdated = match read(target)? {
-            Some(found) if found.run == self.run => {
-                found.lineage.primaries != self.lineage.primaries || found.definitions != self.definitions
-            }
-            Some(found) if found.run > self.run || found.source != self.source && self.claim == Claim::Shaken || self.claim == Claim::Held => {
-                return Err(Fault::Fatal(format!(
-                    "Another mirror, from {:?}, has taken the target over.",
-                    found.source
-                )))
-            }
-            None if self.claim == Claim::Held || self.claim == Claim::Shaken && has_keys => {
-                return Err(Fault::Fatal(format!(
-                    "The key {KEY} was deleted or evicted, or the target is another server. So the mirror stops."
-                )))
-            }
-            _ => true,
-        };
-        if is_outdated {
-            call(target, &["SET", KEY, &serde_json::to_string(self).expect("a marker is plain data")])?;
+        let (found, tally) = (read(target)?, self.own.survey.allowing(self.own.allowed));
+        let is_current = found.is_some_and(|found| {
+            found.run == self.run
+                && found.lineage.primaries == self.lineage.primaries
+                && found.definitions == self.definitions
+                && found.tally.is_some_and(|stored| stored.has_come_to(&tally))
+        });
+        if !is_current {
+            self.store(target)?;
         }
         self.claim = Claim::Held;
+        if let Some(evicted_keys) = &mut self.evicted_keys {
+            *evicted_keys = target.nodes()[target.home(its_slot())].info.number("evicted_keys");
+        }
         target.close_other_writers()
+    }
+
+    /// Writes the key, unless another run or an operator changes it first.
+    fn store(&mut self, target: &mut Side) -> Step {
+        let (home, mut reply) = (target.home(its_slot()), Response::Null);
+        call(target, &["WATCH", KEY])?;
+        let old = self.read_own(target).inspect_err(|_| drop(call(target, &["UNWATCH"])))?;
+        // This write counts, too.
+        (self.own.sent, self.own.allowed) =
+            (self.own.sent.saturating_add(1), self.own.allowed.saturating_add(1));
+        self.tally = Some(self.own.survey.allowing(self.own.allowed));
+        let (json, mut pipeline) =
+            (serde_json::to_string(self).expect("a marker is plain data"), Pipeline::default());
+        pipeline.begin(home, 0);
+        write_command(pipeline.push(home, 0, ()), ["SET", KEY, &json]);
+        pipeline.run(target, |(), answer| reply = answer);
+        match reply {
+            Response::Error(error) if matches!(code(&error), "EXECABORT" | "OOM") => {
+                call(target, &["EVAL", SET_IF_EQUAL, "1", KEY, &old, &json]).map(drop)
+            }
+            Response::Error(error) => Err(Fault::of_reply(format!("Cannot write the key {KEY}"), &error)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the value of the key, which is empty if there is none. Fails if this run must not replace it.
+    fn read_own(&self, target: &mut Side) -> Step<String> {
+        let Response::Text(json) = call(target, &["GET", KEY])? else {
+            let has_keys = target.nodes()[target.home(its_slot())].keys > 0;
+            let is_missed = self.claim == Claim::Held || self.claim == Claim::Shaken && has_keys;
+            return match is_missed && !self.may_be_evicted(target)? {
+                true => Err(Fault::Fatal(format!(
+                    "The key {KEY} was deleted or evicted, or the target is another server. So the mirror stops."
+                ))),
+                false => Ok(String::new()),
+            };
+        };
+        let found = parse(&json)?;
+        let is_taken = match self.claim {
+            Claim::Held => found.run != self.run,
+            Claim::Shaken => found.run > self.run || found.source != self.source,
+            Claim::Unwritten => found.run > self.run,
+        };
+        match is_taken {
+            true => Err(Fault::Fatal(format!(
+                "Another mirror, from {:?}, has taken the target over.",
+                found.source
+            ))),
+            false => Ok(String::from_utf8_lossy(&json).into_owned()),
+        }
+    }
+
+    fn may_be_evicted(&self, target: &mut Side) -> Step<bool> {
+        let Some(before) = self.evicted_keys else { return Ok(false) };
+        let reply = call(target, &["INFO", "stats"])?;
+        Ok(matches!(reply, Response::Text(text) if Info::of(&text).number("evicted_keys") > before))
     }
 
     /// Deletes the key, also in the replicas, so that no failover brings it back.
     pub fn remove(&mut self, target: &mut Side) -> Step {
         self.claim = Claim::Unwritten;
+        self.own.sent = self.own.sent.saturating_add(1);
         call(target, &["DEL", KEY])?;
         target.await_replicas()
     }
@@ -150,11 +310,14 @@ mod tests {
     use super::*;
 
     const VERSION_1: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[{"run_id":"r","replication_id":"i","slots":"0-16383"}]},"definitions":["library l"]}"#;
+    const WITH_TALLY: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[]},"definitions":[],"tally":{"writes":{"r":20},"keys":9,"allowed":3,"is_exceeded":false}}"#;
 
     #[test]
     fn version_1_is_read_whole_and_a_later_one_is_refused() {
-        let marker = parse(VERSION_1.as_bytes()).expect("the sample is valid");
-        assert_eq!(serde_json::to_string(&marker).ok().as_deref(), Some(VERSION_1));
+        for sample in [VERSION_1, WITH_TALLY] {
+            let marker = parse(sample.as_bytes()).expect("the sample is valid");
+            assert_eq!(serde_json::to_string(&marker).ok().as_deref(), Some(sample));
+        }
         assert!(parse(VERSION_1.replace(":1,", ":2,").as_bytes()).is_err());
     }
 }

@@ -1,5 +1,6 @@
 //! The primaries of the source or of the target, and the way to send them commands.
 
+mod hosts;
 mod info;
 mod listing;
 mod pipeline;
@@ -9,5 +10,5 @@ mod url;
 pub use info::Info;
 pub use listing::Listing;
 pub use pipeline::Pipeline;
-pub use side::{Node, Purpose, Side};
+pub use side::{Changes, Node, Purpose, Side};
 pub use url::Url;

@@ -270,10 +270,10 @@ impl Shard {
     }
 
     /// Loads a part of the snapshot. Returns whether there was work.
-    pub fn load_some(&mut self, copier: &mut Copier, room: &Room) -> Step<bool> {
+    pub fn load_some(&mut self, source: &mut Side, copier: &mut Copier, room: &Room) -> Step<bool> {
         let Stage::Snapshot(load) = &mut self.stage else { return Ok(false) };
         let load = load.get_or_insert_with(|| Box::new(Load::begin(&self.kept_slots, copier)));
-        let has_worked = load.step(&self.feed, copier, room)?;
+        let has_worked = load.step(&self.feed, source, copier, room)?;
         if load.is_done() {
             (self.stage, self.reconnect_after) = (Stage::Stream, RECONNECT_AFTER);
         }
@@ -297,7 +297,10 @@ impl Shard {
             target: &mut copier.target,
             tracker: &mut copier.tracker,
             expiries: &mut copier.expiries,
+            marker: &mut copier.marker,
+            allows_evictions: copier.allows_evictions,
             slots: &self.slots,
+            since: self.reached.map(|mark| mark.at),
             since_ms: self.reached.map_or(0, |mark| mark.source_time_ms.saturating_sub(CLOCK_SLACK_MS)),
             is_from_ringslot: self.is_ringslot,
         };

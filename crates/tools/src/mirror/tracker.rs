@@ -154,6 +154,14 @@ impl Tracker {
         }
     }
 
+    /// Lets the keys that are due be dumped at once.
+    pub fn end_rests(&mut self) {
+        for (_, key) in self.due.split_off(&(1, Key::new(0, b""))) {
+            self.remove(&key);
+            self.insert(key, Tracked { dumped: None, rests_until_ms: 0 });
+        }
+    }
+
     /// Notes that these slots get the keys of a snapshot, before any write of the stream behind it.
     pub fn handle_snapshot(&mut self, slots: &SlotSet) {
         self.doubt_slots(slots);

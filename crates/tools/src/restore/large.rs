@@ -22,6 +22,9 @@ use std::error::Error;
 /// About how many bytes are sent before the replies are read.
 const PIECE: usize = 128 << 10;
 
+/// The refusal of a value whose draft has lost elements.
+pub const EVICTED: &str = "the target has evicted or changed the value while it was written";
+
 /// A key with a large value.
 pub struct Large {
     pub key: Vec<u8>,
@@ -68,9 +71,7 @@ impl Large {
         }
         let (measure, length) = draft.fill(&self.value)?;
         if draft.call(&[measure.as_bytes(), draft.name])? != Response::Integer(length as i64) {
-            return Err(Failure::Refused(
-                "the target has evicted or changed the value while it was written".into(),
-            ));
+            return Err(Failure::Refused(EVICTED.into()));
         }
         draft.expire_fields(&self.value)?;
         if let Some(at) = self.expiry {

@@ -49,15 +49,20 @@ fn a_url_has_several_addresses_and_no_database() {
     run(&source, "SET a 1");
     let answer = Mirror::start(source.program(), &format!("{}/3", url(&source)), &url(&target), &[]).end();
     assert!(answer.code != 0 && answer.text.contains("database"), "{answer:?}");
-    let [from, to] =
-        [&source, &target].map(|server| url(server).replace("//", &format!("//127.0.0.1:{},", free_port())));
-    finish_equal(Mirror::start(source.program(), &from, &to, &[]).following(), &[&source], &[&target]);
+    let to = url(&target).replace("//", &format!("//127.0.0.1:{},", free_port()));
+    finish_equal(
+        Mirror::start(source.program(), &url(&source), &to, &[]).following(),
+        &[&source],
+        &[&target],
+    );
 }
 
 by_psync_and_scan!(the_rights_that_the_manual_names_are_enough);
 fn the_rights_that_the_manual_names_are_enough(flags: &[&str]) {
     let manual = include_str!("../../../../docs/manual/mirror.md");
     let rights = manual.lines().find(|line| line.starts_with("ACL SETUSER mirror")).expect("the rights");
+    // Redis 6 knows neither.
+    assert!(!rights.contains('%') && !rights.contains("function"));
     let (cluster, target) = (Cluster::start(&Program::subject(), 1), setup().start());
     let (source, file) = (cluster.primaries()[0], target.dir().join("secret.txt"));
     run(source, &format!("{rights} +ft._list +ft.info; SET a 1 EX 3600; FT.CREATE books SCHEMA a TAG"));

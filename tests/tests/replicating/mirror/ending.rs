@@ -1,8 +1,10 @@
 //! How signals end the tool, for a switch and for a standby.
 
-use ringslot_tests::mirror::{Mirror, MARKER};
+use ringslot_tests::mirror::{url, Mirror, MARKER};
 use ringslot_tests::process::{freeze, interrupt, terminate, thaw};
 use ringslot_tests::replicas::{follow, wait_in_sync};
+use ringslot_tests::values::args;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use super::data::await_equal;
 use super::{pair, run, setup};
@@ -68,4 +70,42 @@ fn the_end_notices_a_write_that_causes_no_event() {
     run(&source, "RPUSH seen 1; INCR unseen");
     assert_eq!(mirror.finish().matches("The last comparison begins").count(), 2);
     assert_eq!(run(&target, "GET unseen").text(), "1");
+}
+
+#[test]
+fn a_standby_waits_for_both_sides_after_a_reboot() {
+    let (source, target) =
+        (setup().start(), setup().with("appendonly", "yes").with("appendfsync", "always").start());
+    let (program, from, to) = (source.program().clone(), url(&source), url(&target));
+    let start = |flags| Mirror::start(&program, &from, &to, flags);
+    run(&source, "DEBUG POPULATE 50");
+    start(&["--standby"]).following().finish();
+    run(&source, "DEL key:1; INCR n; SAVE");
+    let (source, target) = (source.crash(), target.crash());
+    start(&[]).fails_with(&["cannot connect"]);
+    let (mut mirror, mut stopped) = (start(&["--standby"]), start(&["--standby"]));
+    stopped.await_state("waiting: The source");
+    stopped.finish();
+    let source = source.start_again();
+    mirror.await_state("waiting: The target");
+    let target = target.start_again();
+    await_equal(&mut mirror, &[&source], &[&target]);
+    Mirror::start(&program, &from.replace("//", "//managed:wrong@"), &to, &["--standby"])
+        .fails_with(&["WRONGPASS"]);
+}
+
+#[test]
+fn keys_that_expire_a_moment_apart_are_no_difference() {
+    let (source, target) = pair();
+    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).expect("a sane clock").as_millis();
+    // In the next minute, some keys are always gone from the source, and about to go from the target.
+    for (server, shift_ms) in [(&source, 0), (&target, 500)] {
+        let set = |at: u128| args(&format!("SET page:{at} 1 PXAT {}", now_ms + at * 100 + shift_ms));
+        server.client().pipeline(&(0..600).map(set).collect::<Vec<_>>());
+    }
+    let compare = || Mirror::between(&source, &target, &["--compare"]);
+    let equal = compare().end();
+    assert_eq!(equal.code, 0, "{}", equal.text);
+    run(&target, "SET lasting 1 EX 3600");
+    compare().fails_with(&["lasting"]);
 }

@@ -33,6 +33,17 @@ pub struct Write<'a> {
     row: &'static Command,
 }
 
+/// The two commands that do what LMOVE, RPOPLPUSH or SMOVE does.
+#[derive(Clone, Copy)]
+pub struct Transfer<'a> {
+    pub take: &'static [u8],
+    pub from: &'a [u8],
+    pub add: &'static [u8],
+    pub to: &'a [u8],
+    /// The element, if the command names it.
+    pub member: Option<&'a [u8]>,
+}
+
 fn number(text: Option<&[u8]>) -> Option<u64> {
     parse_integer(text?)?.try_into().ok()
 }
@@ -108,6 +119,30 @@ impl<'a> Write<'a> {
         }
     }
 
+    /// Returns the halves of a command that moves one element to another key.
+    pub fn transfer(self) -> Option<Transfer<'a>> {
+        let is_left = |at: usize| self.args.get(at).eq_ignore_ascii_case(b"LEFT");
+        let (take, add, member): (&[u8], &[u8], _) = match (self.row.name, self.args.len()) {
+            ("rpoplpush", 3) => (b"RPOP", b"LPUSH", None),
+            ("lmove", 5) => (
+                if is_left(3) { b"LPOP" } else { b"RPOP" },
+                if is_left(4) { b"LPUSH" } else { b"RPUSH" },
+                None,
+            ),
+            ("smove", 4) => (b"SREM", b"SADD", Some(self.args.get(3))),
+            _ => return None,
+        };
+        Some(Transfer { take, from: self.args.get(1), add, to: self.args.get(2), member })
+    }
+
+    /// Returns whether the command has a time to live, as Redis before 7.0 sends it, and not the time of the expiry.
+    pub fn has_relative_time(self) -> bool {
+        match self.row.name {
+            "expire" | "pexpire" | "setex" | "psetex" => true,
+            name => name == "set" && self.option(3, &["EX", "PX"]).is_some(),
+        }
+    }
+
     /// Returns whether the reply has elements of a value, so that it may be much longer than the command.
     pub fn returns_elements(self) -> bool {
         matches!(
@@ -119,6 +154,7 @@ impl<'a> Write<'a> {
     /// Returns whether the result does not depend on the old value.
     pub fn overwrites(self) -> bool {
         self.row.name == "set" && self.option(3, &["XX", "KEEPTTL", "IFEQ", "IFDEQ"]).is_none()
+            || matches!(self.row.name, "setex" | "psetex")
     }
 
     /// Returns the key that the command makes in another database.
@@ -134,9 +170,8 @@ impl<'a> Write<'a> {
     /// Returns whether the command has the same effect on the target, given equal values of its keys.
     pub fn can_be_replayed(self, is_between_ringslots: bool) -> bool {
         match self.row.name {
-            // SORT may read keys that it does not name. The others have relative times, which Redis before 7.0 sends.
-            "sort" | "expire" | "pexpire" | "setex" | "psetex" => false,
-            "set" => self.option(3, &["EX", "PX"]).is_none(),
+            // SORT may read keys that it does not name.
+            "sort" => false,
             "move" | "copy" => self.other_database().is_none(),
             // The modules for JSON and sketches differ between servers in their paths, defaults and random numbers.
             name => is_between_ringslots || !name.contains('.'),
@@ -151,7 +186,7 @@ impl<'a> Write<'a> {
             "hpexpireat" => Some((Part::Field, time(2))),
             "set" => match self.option(3, &["PXAT"]) {
                 Some(at) => Some((Part::Key, time(at + 1))),
-                None => self.option(3, &["EXAT"]).map(|_| (Part::Key, u64::MAX)),
+                None => self.option(3, &["EXAT", "EX", "PX"]).map(|_| (Part::Key, u64::MAX)),
             },
             "restore" | "restore-asking" => match self.args.get(3).first() {
                 Some(rdb::kind::HASH_EXPIRING_DRAFT..=rdb::kind::HASH_EXPIRING_LISTPACK) => {
@@ -160,6 +195,7 @@ impl<'a> Write<'a> {
                 _ => (time(2) > 0)
                     .then(|| (Part::Key, self.option(4, &["ABSTTL"]).map_or(u64::MAX, |_| time(2)))),
             },
+            "expire" | "pexpire" | "setex" | "psetex" => Some((Part::Key, u64::MAX)),
             "expireat" | "getex" | "msetex" | "increx" => Some((Part::Key, u64::MAX)),
             "hexpire" | "hpexpire" | "hexpireat" | "hsetex" | "hgetex" => Some((Part::Field, u64::MAX)),
             _ => None,
@@ -223,9 +259,7 @@ mod tests {
         for command in ["SET k EX PXAT 5", "COPY a b", "XGROUP CREATE s g 0", "PFCOUNT h", "VREM v e"] {
             assert!(ask(command, |write| write.can_be_replayed(false)), "{command}");
         }
-        for command in
-            ["SET k v EX 5", "COPY a b DB 1", "MOVE a 1", "SORT a STORE b", "JSON.DEL j $.a", "BF.ADD f e"]
-        {
+        for command in ["COPY a b DB 1", "MOVE a 1", "SORT a STORE b", "JSON.DEL j $.a", "BF.ADD f e"] {
             assert!(!ask(command, |write| write.can_be_replayed(false)), "{command}");
         }
         for command in ["EVAL x 1 k", "TS.ADD t 1 1", "SELECT x"] {

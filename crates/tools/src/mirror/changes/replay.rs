@@ -2,32 +2,38 @@
 //!
 //! 1. No command is sent again. After an error or a redirect, its keys are dumped, and so are the keys that later commands of the
 //!    batch have made from them.
-//! 2. Before a command on a key that [may expire](super::expiries), PTTL shows whether the target still has the key.
+//! 2. Before a command on a key that [may expire](super::expiries) or be evicted, PTTL shows whether the target still has the key.
 //! 3. The commands of a transaction stay in one as long as the target can run them together.
+//! 4. An element that moves between two keys which cannot be in one command is taken and added by two. So no queue is dumped.
 
 use super::expiries::{Expiries, Part};
-use super::meaning::{self, Meaning, Write};
+use super::meaning::{self, Meaning, Transfer, Write};
 use super::stream::Commands;
 use crate::mirror::fault::{Fault, Step};
 use crate::mirror::key::Key;
-use crate::mirror::marker;
+use crate::mirror::marker::{self, Marker};
 use crate::mirror::nodes::{Listing, Pipeline, Side};
 use crate::mirror::tracker::{Tracker, Verdict};
 use resp::{write_command, Response};
 use slot::{Slot, SlotSet};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// How many replies with elements may wait in the output buffers of the target, where they count for its `maxmemory`.
 const LONG_REPLIES: usize = 500;
+/// How late a command with a relative time may reach the target. Its expiry is later by so much.
+const LATEST_RELATIVE: Duration = Duration::from_secs(1);
 
 /// What a batch is replayed with.
 pub struct Replay<'a> {
     pub target: &'a mut Side,
     pub tracker: &'a mut Tracker,
     pub expiries: &'a mut Expiries,
+    pub marker: &'a mut Marker,
+    pub allows_evictions: bool,
     /// The slots of the stream's primary. Writes to other slots are the steps of a migration.
     pub slots: &'a SlotSet,
-    /// A time of the source's clock before the first command has run there.
+    /// A time before the first command has run at the source, by our clock and by the source's.
+    pub since: Option<Instant>,
     pub since_ms: u64,
     pub is_from_ringslot: bool,
 }
@@ -56,6 +62,18 @@ struct Sent<'c> {
     write: Write<'c>,
     database: u64,
     offset: u64,
+    /// The key that this half of a [`Transfer`] changes.
+    half: Option<&'c [u8]>,
+}
+
+impl<'c> Sent<'c> {
+    /// Calls `each` with each key, and with whether the command may change it.
+    fn for_each_key(self, mut each: impl FnMut(&'c [u8], bool)) {
+        match self.half {
+            Some(name) => each(name, true),
+            None => self.write.for_each_key(each),
+        }
+    }
 }
 
 enum Tag<'c> {
@@ -72,10 +90,17 @@ struct Outgoing<'c> {
     /// The place of the transaction that is open in the pipeline.
     open: Option<Place>,
     long_replies: usize,
+    /// The number of writes, each counted once for each of its keys.
+    writes: u64,
 }
 
 impl<'c> Outgoing<'c> {
     fn push(&mut self, place: Place, tag: Tag<'c>) -> &mut Vec<u8> {
+        match tag {
+            Tag::TimeToLive => {}
+            Tag::Whole(sent) => sent.for_each_key(|_, _| self.writes += 1),
+            Tag::Part(..) => self.writes += 1,
+        }
         if self.is_in_transaction && self.open.replace(place) != Some(place) {
             self.pipeline.begin(place.node, place.database);
         }
@@ -83,9 +108,9 @@ impl<'c> Outgoing<'c> {
     }
 
     /// Takes the commands out. An open transaction goes on as another one.
-    fn take(&mut self) -> Pipeline<Tag<'c>> {
-        (self.open, self.long_replies) = (None, 0);
-        std::mem::take(&mut self.pipeline)
+    fn take(&mut self) -> Outgoing<'c> {
+        let rest = Outgoing { is_in_transaction: self.is_in_transaction, ..Outgoing::default() };
+        std::mem::replace(self, rest)
     }
 
     fn end_transaction(&mut self) {
@@ -124,7 +149,8 @@ impl Replay<'_> {
                     if seen.written.is_none() && self.shows_writer(args.get(1), write.is_deletion()) {
                         write.for_each_key(|name, _| seen.written = Some(Key::new(*database, name)));
                     }
-                    let sent = Sent { write, database: *database, offset: commands.offset(index) };
+                    let sent =
+                        Sent { write, database: *database, offset: commands.offset(index), half: None };
                     self.plan(sent, commands.bytes(index), &mut outgoing);
                 }
                 Meaning::Select(selected) => *database = selected,
@@ -150,7 +176,7 @@ impl Replay<'_> {
                 }
             }
         }
-        self.send(outgoing.pipeline);
+        self.send(outgoing);
         Ok(seen)
     }
 
@@ -161,13 +187,17 @@ impl Replay<'_> {
 
     /// Replays FLUSHDB or FLUSHALL key by key, because the target's nodes also have the keys of other shards and of later dumps.
     fn flush(&mut self, database: Option<u64>, offset: u64) {
+        // The follower decides whether the keys of others may go.
+        if self.marker.has_other_writers() {
+            return self.tracker.doubt_slots(self.slots);
+        }
         let mut listing = Listing::new(self.target, self.slots).of_database(database);
         while let Some(page) = listing.next_page(self.target).transpose() {
             let Ok(keys) = page else { return self.tracker.doubt_slots(self.slots) };
             let mut outgoing = Outgoing::default();
             keys.iter()
                 .for_each(|key| self.plan_part(key.database, offset, &[b"UNLINK", &key.name], &mut outgoing));
-            self.send(outgoing.pipeline);
+            self.send(outgoing);
         }
     }
 
@@ -213,8 +243,7 @@ impl Replay<'_> {
             _ if are_skipped && write.other_database().is_none() => {}
             (Some((Verdict::Replay, place)), _) if are_alike && self.can_take(place, write) => {
                 outgoing.long_replies += usize::from(write.returns_elements());
-                self.watch_expiry(write, place, outgoing);
-                outgoing.push(place, Tag::Whole(sent)).extend_from_slice(bytes);
+                self.push(sent, place, |buffer| buffer.extend_from_slice(bytes), outgoing);
             }
             (_, Some((command, width))) => {
                 for at in (1..write.args.len()).step_by(width) {
@@ -222,21 +251,80 @@ impl Replay<'_> {
                     self.plan_part(sent.database, sent.offset, &part[..=width], outgoing);
                 }
             }
+            _ => match write.transfer() {
+                Some(transfer) => self.plan_transfer(sent, transfer, outgoing),
+                None => doubt_results(self.tracker, self.slots, sent),
+            },
+        }
+    }
+
+    /// Rule 4. The stream does not name the element of a list, so the target has to tell it.
+    fn plan_transfer<'c>(&mut self, sent: Sent<'c>, transfer: Transfer<'c>, outgoing: &mut Outgoing<'c>) {
+        let Transfer { take, from, add, to, member } = transfer;
+        let taking: Vec<&[u8]> = [take, from].into_iter().chain(member).collect();
+        let is_taken = self.plan_half(Sent { half: Some(from), ..sent }, &taking, outgoing);
+        outgoing.long_replies += usize::from(is_taken && member.is_none());
+        let verdict = self.judge(sent.database, to, sent.offset).0;
+        let popped = match is_taken && member.is_none() && verdict == Verdict::Replay {
+            true => self.send(outgoing.take()),
+            false => None,
+        };
+        let adding = Sent { half: Some(to), ..sent };
+        match member.or(popped.as_deref()) {
+            Some(element) => drop(self.plan_half(adding, &[add, to, element], outgoing)),
+            None if verdict == Verdict::Skip => {}
+            None => doubt_results(self.tracker, self.slots, adding),
+        }
+    }
+
+    /// Plans a command for the key in its first argument. Returns whether it is replayed.
+    fn plan_half<'c>(&mut self, sent: Sent<'c>, command: &[&[u8]], outgoing: &mut Outgoing<'c>) -> bool {
+        match self.judge(sent.database, command[1], sent.offset) {
+            (Verdict::Replay, place)
+                if self.target.nodes()[place.node].limits.allow(command.iter().map(|word| word.len())) =>
+            {
+                self.push(sent, place, |buffer| write_command(buffer, command), outgoing);
+                return true;
+            }
+            (Verdict::Skip, _) => {}
             _ => doubt_results(self.tracker, self.slots, sent),
         }
+        false
     }
 
     fn can_take(&self, place: Place, write: Write<'_>) -> bool {
         let node = &self.target.nodes()[place.node];
         write.can_be_replayed(self.is_from_ringslot && node.is_ringslot)
+            && !is_too_late(write, self.since)
             && node.limits.allow((0..write.args.len()).map(|at| write.args.get(at).len()))
     }
 
+    /// Plans a write, whose bytes `encode` appends, behind the questions of rule 2.
+    fn push<'c>(
+        &mut self,
+        sent: Sent<'c>,
+        place: Place,
+        encode: impl FnOnce(&mut Vec<u8>),
+        outgoing: &mut Outgoing<'c>,
+    ) {
+        let reads = !sent.write.overwrites() && sent.write.divided().is_none();
+        // A server evicts keys just before a write, but not within a transaction.
+        let is_wrapped = reads && self.allows_evictions && !outgoing.is_in_transaction;
+        outgoing.is_in_transaction |= is_wrapped;
+        self.watch_expiry(sent, reads, place, outgoing);
+        encode(outgoing.push(place, Tag::Whole(sent)));
+        if is_wrapped {
+            outgoing.end_transaction();
+        }
+    }
+
     /// Rule 2. Also notes the expiries that the write sets.
-    fn watch_expiry(&mut self, write: Write<'_>, place: Place, outgoing: &mut Outgoing<'_>) {
-        let (reads, expiry) = (!write.overwrites() && write.divided().is_none(), write.expiry());
-        write.for_each_key(|name, _| {
-            if reads && self.expiries.may_expire_after(name, Part::Key, self.since_ms) {
+    fn watch_expiry(&mut self, sent: Sent<'_>, reads: bool, place: Place, outgoing: &mut Outgoing<'_>) {
+        let (write, expiry) = (sent.write, sent.write.expiry());
+        sent.for_each_key(|name, _| {
+            if reads
+                && (self.allows_evictions || self.expiries.may_expire_after(name, Part::Key, self.since_ms))
+            {
                 write_command(outgoing.push(place, Tag::TimeToLive), [b"PTTL", name]);
             }
             if let Some((part, at_ms)) = expiry {
@@ -248,13 +336,15 @@ impl Replay<'_> {
         }
     }
 
-    /// Sends the commands, and judges their replies.
-    fn send(&mut self, pipeline: Pipeline<Tag<'_>>) {
-        let Replay { target, tracker, expiries, slots, since_ms, .. } = self;
+    /// Sends the commands, and judges their replies. Returns the reply to the last write, if that is a text and not in doubt.
+    fn send(&mut self, outgoing: Outgoing<'_>) -> Option<Vec<u8>> {
+        let Replay { target, tracker, expiries, marker, slots, since, since_ms, .. } = self;
+        marker.announce(target, outgoing.writes);
+        let mut last = None;
         // The shortest time to live among the keys of the next write.
         let mut shortest_ms: Option<i64> = None;
         let (began, mut has_doubts) = (Instant::now(), false);
-        pipeline.run(target, |tag, reply| match (tag, &reply) {
+        outgoing.pipeline.run(target, |tag, reply| match (tag, &reply) {
             (Tag::TimeToLive, Response::Integer(-1)) => {}
             (Tag::TimeToLive, Response::Integer(ms)) => {
                 shortest_ms = Some(shortest_ms.unwrap_or(*ms).min(*ms))
@@ -265,15 +355,17 @@ impl Replay<'_> {
                 has_doubts = true;
             }
             (Tag::Part(..), _) => {}
-            (Tag::Whole(sent @ Sent { write, database, offset }), _) => {
+            (Tag::Whole(sent @ Sent { write, database, offset, half }), _) => {
                 // The key may have expired between PTTL and the write.
                 let mut is_in_doubt =
                     shortest_ms.take().is_some_and(|ms| ms <= began.elapsed().as_millis() as i64 + 2)
                         || write.has_failed(&reply)
+                        || half.is_some() && reply == Response::Null
+                        || is_too_late(write, *since)
                         || write.may_have_missed_field(&reply)
                             && expiries.may_expire_after(write.args.get(1), Part::Field, *since_ms);
                 if has_doubts {
-                    write.for_each_key(|name, _| {
+                    sent.for_each_key(|name, _| {
                         is_in_doubt |=
                             tracker.verdict(slot::slot_of(name), database, name, offset) != Verdict::Replay
                     });
@@ -282,14 +374,24 @@ impl Replay<'_> {
                     doubt_results(tracker, slots, sent);
                     has_doubts = true;
                 }
+                last = match reply {
+                    Response::Text(text) if !is_in_doubt => Some(text),
+                    _ => None,
+                };
             }
         });
+        last
     }
+}
+
+/// Returns whether a write has a relative time, and may have run at the source too long ago.
+fn is_too_late(write: Write<'_>, since: Option<Instant>) -> bool {
+    write.has_relative_time() && since.is_none_or(|since| since.elapsed() > LATEST_RELATIVE)
 }
 
 /// Makes the keys due that a write may have changed.
 fn doubt_results(tracker: &mut Tracker, slots: &SlotSet, sent: Sent<'_>) {
-    sent.write.for_each_key(|name, is_changed| {
+    sent.for_each_key(|name, is_changed| {
         if is_changed {
             doubt(tracker, slots, Key::new(sent.database, name));
         }

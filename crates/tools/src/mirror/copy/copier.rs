@@ -1,14 +1,15 @@
 //! Writes and deletes whole keys in the target. That may be repeated, so a key that fails for a passing reason becomes due.
 
+use super::crowding::Crowding;
 use super::dumps::{self, Dump};
 use super::equality::has_only_expired_fields;
 use crate::mirror::changes::Expiries;
-use crate::mirror::fault::{Fault, Step, LOST};
+use crate::mirror::fault::{code, Fault, Step, LOST};
 use crate::mirror::key::Key;
-use crate::mirror::marker;
+use crate::mirror::marker::{self, Marker};
 use crate::mirror::nodes::{Pipeline, Side};
 use crate::mirror::tracker::Tracker;
-use crate::restore::large::{Failure, Large, Written};
+use crate::restore::large::{Failure, Large, Written, EVICTED};
 use crate::restore::payloads::{now_ms, Existing, Payloads};
 use rdb::file::{Entry, Usage};
 use resp::{write_command, Response};
@@ -21,8 +22,13 @@ const BATCH: usize = 1 << 20;
 const TRACKED_BYTES: usize = 24 << 20;
 /// How many due keys are taken at once.
 const DUE_AT_ONCE: usize = 2000;
-/// A key rests after a dump, so that its dumps have at most so many bytes in a millisecond.
+/// A dump stalls the source, so its key rests afterwards: a millisecond for so many bytes, and that again for each megabyte.
 const BYTES_PER_MS: u64 = 5000;
+/// A large key rests at least so many times as long as its dump has taken, because its payload may be compressed.
+const RESTS_PER_DUMP: u64 = 20;
+const LONGEST_REST_MS: u64 = 600_000;
+/// What is announced for a value that is written in pieces, whose number is not known before.
+const MANY_WRITES: u64 = u32::MAX as u64;
 /// The rest after a dump that has failed.
 const RETRY_MS: u64 = 50;
 
@@ -31,25 +37,34 @@ pub struct Copier {
     pub target: Side,
     pub tracker: Tracker,
     pub expiries: Expiries,
+    pub marker: Marker,
+    pub crowding: Crowding,
+    /// Whether the target may lose any key at any time.
+    pub allows_evictions: bool,
     /// How many keys were written or found equal, for the line of progress.
     pub handled: u64,
     /// The encoders for each version that a node reads.
     payloads: BTreeMap<u16, Payloads>,
     pipeline: Pipeline<Key>,
     unsent_bytes: usize,
+    unsent_keys: u64,
     began: Instant,
 }
 
 impl Copier {
-    pub fn new(target: Side) -> Copier {
+    pub fn new(target: Side, allows_evictions: bool) -> Copier {
         Copier {
             target,
             tracker: Tracker::new(TRACKED_BYTES),
             expiries: Expiries::default(),
+            marker: Marker::default(),
+            crowding: Crowding::default(),
+            allows_evictions,
             handled: 0,
             payloads: BTreeMap::new(),
             pipeline: Pipeline::default(),
             unsent_bytes: 0,
+            unsent_keys: 0,
             began: Instant::now(),
         }
     }
@@ -62,17 +77,22 @@ impl Copier {
     /// Dumps the keys that are due, and restores them.
     pub fn copy_due(&mut self, source: &mut Side, needs_offsets: bool) -> Step {
         let began_ms = self.clock_ms();
-        while source.trouble().or(self.target.trouble()).is_none() {
+        while source.trouble().or(self.target.trouble()).is_none() && !self.crowding.awaits_room() {
             let due = self.tracker.poll_due(began_ms, DUE_AT_ONCE);
             if due.is_empty() {
                 break;
             }
             for mut portion in dumps::portions(due, &mut [source]) {
+                let large = portion.keys.last().filter(|_| portion.has_large).cloned();
                 portion.has_large &= needs_offsets;
-                for (dump, key) in dumps::read_exactly(source, portion) {
+                let asked_ms = self.clock_ms();
+                let dumps = dumps::read_exactly(source, portion);
+                let taken_ms = self.clock_ms() - asked_ms;
+                for (dump, key) in dumps {
                     match dump {
                         Ok(dump) => {
-                            let rests_until_ms = self.clock_ms() + 1 + dump.bytes as u64 / BYTES_PER_MS;
+                            let taken_ms = if large.as_ref() == Some(&key) { taken_ms } else { 0 };
+                            let rests_until_ms = self.clock_ms() + rest_ms(dump.bytes as u64, taken_ms);
                             self.tracker.handle_dump(key.clone(), Some(dump.between), rests_until_ms);
                             self.write_dump(key, dump)?;
                         }
@@ -144,6 +164,7 @@ impl Copier {
     fn push(&mut self, key: Key, command: &[u8]) -> Step {
         self.pipeline.push(self.target.home(key.slot()), key.database, key).extend_from_slice(command);
         self.unsent_bytes += command.len();
+        self.unsent_keys += 1;
         match self.unsent_bytes >= BATCH {
             true => self.flush(),
             false => Ok(()),
@@ -154,12 +175,13 @@ impl Copier {
     pub fn flush(&mut self) -> Step {
         let mut refused = Vec::new();
         self.unsent_bytes = 0;
+        self.marker.announce(&mut self.target, std::mem::take(&mut self.unsent_keys));
         std::mem::take(&mut self.pipeline).run(&mut self.target, |key, reply| {
             if let Response::Error(error) = reply {
                 refused.push((key, error));
             }
         });
-        refused.into_iter().try_for_each(|(key, error)| self.handle_refusal(key, &error))
+        self.handle_refusals(refused)
     }
 
     fn write_large(&mut self, node: usize, key: Key, large: &Large) -> Step {
@@ -168,6 +190,7 @@ impl Copier {
             return self.handle_refusal(key, &error);
         }
         let limits = self.target.nodes()[node].limits;
+        self.marker.announce(&mut self.target, MANY_WRITES);
         let Some(client) = self.target.client(node) else { return self.handle_refusal(key, LOST) };
         let written =
             client.call(&["SELECT", &key.database.to_string()]).map_err(Failure::Lost).and_then(|_| {
@@ -179,12 +202,33 @@ impl Copier {
         match written {
             Ok(Written::Expired) => self.delete(key),
             Ok(_) => Ok(()),
-            Err(Failure::Refused(error)) => self.handle_refusal(key, &error),
+            Err(Failure::Refused(error)) if self.allows_evictions && error == EVICTED => self.delete(key),
+            Err(Failure::Refused(error)) => self.handle_refusals(vec![(key, error)]),
             Err(Failure::Lost(error)) => {
                 self.target.disconnect(node, &error.to_string());
                 self.handle_refusal(key, LOST)
             }
         }
+    }
+
+    /// A full target may take a key once its old value is gone, or the old values of other keys.
+    fn handle_refusals(&mut self, refused: Vec<(Key, String)>) -> Step {
+        let (crowded, mut refused): (Vec<_>, Vec<_>) =
+            refused.into_iter().partition(|(_, error)| code(error) == "OOM");
+        if !crowded.is_empty() {
+            let keys: Vec<Key> = crowded.iter().map(|(key, _)| key.clone()).collect();
+            let (is_put_off, mut has_freed) = (self.crowding.handle_full_target(), false);
+            self.marker.announce(&mut self.target, keys.len() as u64);
+            // UNLINK would free the memory later.
+            dumps::ask_each(&mut self.target, &keys, &[b"DEL"], |_, reply| {
+                has_freed |= reply == Response::Integer(1)
+            });
+            match is_put_off || has_freed || self.target.trouble().is_some() {
+                true => keys.into_iter().for_each(|key| self.retry(key)),
+                false => refused.extend(crowded),
+            }
+        }
+        refused.into_iter().try_for_each(|(key, error)| self.handle_refusal(key, &error))
     }
 
     fn handle_refusal(&mut self, key: Key, error: &str) -> Step {
@@ -204,4 +248,10 @@ impl Copier {
         self.tracker.doubt_key(key.clone());
         self.tracker.handle_dump(key, None, self.clock_ms() + RETRY_MS);
     }
+}
+
+/// Returns how long a key rests after a dump of so many bytes.
+fn rest_ms(bytes: u64, taken_ms: u64) -> u64 {
+    let by_size = (bytes / BYTES_PER_MS).saturating_mul((bytes >> 20).max(1));
+    1 + by_size.max(taken_ms * RESTS_PER_DUMP).min(LONGEST_REST_MS)
 }

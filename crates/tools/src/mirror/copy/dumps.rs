@@ -51,6 +51,15 @@ pub fn ask_each(side: &mut Side, keys: &[Key], command: &[&[u8]], each: impl FnM
     pipeline.run(side, each);
 }
 
+/// Returns the keys of which a side does not say that it has them.
+pub fn perhaps_missing(side: &mut Side, keys: &[Key]) -> Vec<Key> {
+    let mut missing = Vec::new();
+    ask_each(side, keys, &[b"EXISTS"], |index, reply| {
+        missing.extend((reply != Response::Integer(1)).then(|| keys[index].clone()))
+    });
+    missing
+}
+
 /// Divides keys into portions whose values fit into memory, here and in the output buffers of the nodes.
 pub fn portions(keys: Vec<Key>, sides: &mut [&mut Side]) -> Vec<Portion> {
     let mut sizes = vec![0; keys.len()];

@@ -19,12 +19,27 @@ pub enum Difference {
     Plain(&'static str),
 }
 
+pub const MISSING: Difference = Difference::Plain("is missing in the target");
+
 /// Returns how a key of the target differs from that of the source. `now_ms` is a time after both dumps.
 pub fn difference(source: &Dump, target: &Dump, now_ms: u64) -> Option<Difference> {
+    // A key or a field may have expired on one side, and be about to on the other.
+    let lasts =
+        || matches!(difference_at(source, target, now_ms + SLIGHT_SHIFT_MS), Some(Difference::Plain(_)));
+    difference_at(source, target, now_ms).map(|now| {
+        if now != Difference::Slight && lasts() {
+            now
+        } else {
+            Difference::Slight
+        }
+    })
+}
+
+fn difference_at(source: &Dump, target: &Dump, now_ms: u64) -> Option<Difference> {
     let shift_ms = source.expiry.unwrap_or(0).abs_diff(target.expiry.unwrap_or(0));
     Some(match (alive(source, now_ms), alive(target, now_ms)) {
         (None, None) => return None,
-        (Some(_), None) => Difference::Plain("is missing in the target"),
+        (Some(_), None) => MISSING,
         (None, Some(_)) => Difference::Plain("is only in the target"),
         (Some(one), Some(other)) if !are_equal(one, other, now_ms) => {
             Difference::Plain("has another value in the target")

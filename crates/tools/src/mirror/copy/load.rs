@@ -1,20 +1,22 @@
 //! Makes some slots of the target equal to a snapshot.
 //!
 //! ```text
-//!     list the target's keys --> write the snapshot's keys over them --> delete the others
+//!     list the target's keys, and delete those that the source lacks --> write the snapshot's keys --> delete the others
 //! ```
 //!
-//! The target is never emptied first, and nothing is deleted before the snapshot has proved whole. So a standby keeps its keys if
-//! the source dies meanwhile. Slots that become stale are left to a sweep.
+//! The target is never emptied first. Before the snapshot has proved whole, a key is deleted only if the source says that it is gone.
+//! So old keys make room for new ones, and a standby keeps the rest if the source dies meanwhile. Slots that become stale are left to
+//! a sweep.
 
 use super::census::Census;
-use super::Copier;
+use super::{dumps, Copier};
 use crate::key_reader::{Found, KeyReader, Stop};
 use crate::mirror::changes::{Feed, Room};
 use crate::mirror::fault::{Fault, Step};
 use crate::mirror::key::Key;
-use crate::mirror::nodes::Listing;
+use crate::mirror::nodes::{Listing, Side};
 use rdb::file::LeftOut;
+use resp::Response;
 use slot::SlotSet;
 
 /// Bytes of the snapshot that one step reads.
@@ -60,12 +62,16 @@ impl Load {
     }
 
     /// Does some work. Returns whether there was any.
-    pub fn step(&mut self, feed: &Feed, copier: &mut Copier, room: &Room) -> Step<bool> {
+    pub fn step(&mut self, feed: &Feed, source: &mut Side, copier: &mut Copier, room: &Room) -> Step<bool> {
         self.slots.difference_with(copier.tracker.stale());
         let Load { slots, stage, census } = self;
         match stage {
             Stage::Listing(listing) => match listing.next_page(&mut copier.target)? {
-                Some(keys) => keys.iter().try_for_each(|key| census.add_of_target(key, room))?,
+                Some(mut keys) => {
+                    keys.retain(|key| slots.contains(key.slot()));
+                    keys.iter().try_for_each(|key| census.add_of_target(key, room))?;
+                    delete_gone(&keys, source, copier)?
+                }
                 None => *stage = Stage::Listed,
             },
             Stage::Writing(reader) => {
@@ -92,6 +98,24 @@ impl Load {
         }
         copier.flush().map(|()| true)
     }
+}
+
+/// Deletes those keys of the target that the source says it does not have. If the snapshot has one, the stream deletes it again.
+fn delete_gone(keys: &[Key], source: &mut Side, copier: &mut Copier) -> Step {
+    if !keys.is_empty() {
+        copier.crowding.handle_old_keys();
+    }
+    let mut missing = Vec::new();
+    dumps::ask_each(source, keys, &[b"EXISTS"], |index, reply| {
+        missing.extend((reply == Response::Integer(0)).then(|| keys[index].clone()))
+    });
+    // A dump also shows that the node has not become a replica of an empty one.
+    for (dump, key) in dumps::read(source, &missing).into_iter().zip(missing) {
+        if dump.is_ok_and(|dump| dump.value.is_none()) {
+            copier.delete(key)?;
+        }
+    }
+    Ok(())
 }
 
 /// Writes the keys that end in a piece of the snapshot. Returns whether the snapshot has ended.

@@ -1,4 +1,4 @@
-//! Compares all keys of some slots: first those that the source lists, and then those that only the target has.
+//! Compares all keys of some slots: first those that only the target has, whose deletion makes room, and then those of the source.
 
 use super::dumps::{self, Dump, Portion};
 use super::equality::{difference, Difference};
@@ -6,7 +6,6 @@ use crate::mirror::fault::Step;
 use crate::mirror::key::Key;
 use crate::mirror::nodes::{Listing, Side};
 use crate::restore::payloads::now_ms;
-use resp::Response;
 use slot::SlotSet;
 
 pub struct Sweep {
@@ -39,10 +38,10 @@ impl Sweep {
         slots: &SlotSet,
     ) -> Step<Option<Vec<Compared>>> {
         if self.portions.is_empty() {
-            let keys = match self.of_source.next_page(source)? {
-                Some(keys) => keys,
-                None => match self.of_target.next_page(target)? {
-                    Some(keys) => perhaps_missing(source, &keys),
+            let keys = match self.of_target.next_page(target)? {
+                Some(keys) => dumps::perhaps_missing(source, &keys),
+                None => match self.of_source.next_page(source)? {
+                    Some(keys) => keys,
                     None => return Ok(None),
                 },
             };
@@ -59,13 +58,4 @@ impl Sweep {
         });
         Ok(Some(keys.into_iter().zip(results).map(|(key, result)| Compared { key, result }).collect()))
     }
-}
-
-/// Returns the keys of which a side does not say that it has them.
-fn perhaps_missing(side: &mut Side, keys: &[Key]) -> Vec<Key> {
-    let mut missing = Vec::new();
-    dumps::ask_each(side, keys, &[b"EXISTS"], |index, reply| {
-        missing.extend((reply != Response::Integer(1)).then(|| keys[index].clone()))
-    });
-    missing
 }

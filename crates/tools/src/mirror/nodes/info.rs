@@ -1,6 +1,7 @@
 //! A reply to INFO. Managed servers leave fields out, so a missing field is empty or zero.
 
 use crate::client::info_field;
+use commands::Table;
 
 #[derive(Clone, Debug, Default)]
 pub struct Info(pub String);
@@ -47,6 +48,26 @@ impl Info {
             |parts: &&str| part(parts, "port") != Some("0") && part(parts, "state") == Some("online");
         let replicas = self.numbered("slave").map(|(_, parts)| parts).filter(counts);
         replicas.filter_map(|parts| part(parts, "offset")?.parse().ok())
+    }
+
+    /// Returns how many commands have written keys, by the section commandstats. The steps of a slot move do not count.
+    pub fn writes(&self) -> Option<u64> {
+        let is_write = |name: &str| {
+            Table::standard().find_full_name(name.as_bytes()).is_some_and(|(_, row)| row.is_write())
+                && !["migrate", "restore-asking", "trimslots", "cluster", "function", "ft."]
+                    .iter()
+                    .any(|other| name.to_ascii_lowercase().starts_with(other))
+        };
+        let rows = self.0.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split_once(':'));
+        let writes = rows.map(|(name, parts)| {
+            let number = |name| part(parts, name).and_then(|number| number.parse::<u64>().ok()).unwrap_or(0);
+            if is_write(name) {
+                number("calls").saturating_sub(number("failed_calls"))
+            } else {
+                0
+            }
+        });
+        writes.reduce(u64::saturating_add)
     }
 
     /// Returns the numbers and the values of fields such as `db0`.

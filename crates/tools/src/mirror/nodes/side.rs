@@ -4,9 +4,10 @@
 //!    process that has restarted unnoticed.
 //! 2. After a broken connection, a redirect or the like, the side is in *trouble*, and takes no commands until a survey succeeds.
 
+use super::hosts::Hosts;
 use super::{Info, Pipeline, Url};
 use crate::client::{Address, Client, ANSWER_WITHIN};
-use crate::members::{self, connect_any, ranges, Primary};
+use crate::members::{self, ranges, Primary};
 use crate::mirror::fault::{Fault, Step};
 use crate::restore::abilities::{Formats, Limits};
 use resp::{write_command, Response};
@@ -15,7 +16,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 /// How long a survey waits for a node. A frozen primary is replaced meanwhile.
-const SURVEY_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const SURVEY_WITHIN: Duration = Duration::from_secs(5);
 /// The names of connections in CLIENT LIST.
 const WRITER: &str = "ringslot-mirror";
 const READER: &str = "ringslot-mirror-reader";
@@ -68,7 +69,7 @@ pub struct Side {
     pub name: &'static str,
     pub url: Url,
     purpose: Purpose,
-    is_cluster: bool,
+    hosts: Hosts,
     /// The node or Sentinel that is asked for the primaries, and the addresses that are tried in turn if it fails.
     guide: Option<Client>,
     guides: VecDeque<Address>,
@@ -83,23 +84,19 @@ pub struct Side {
 }
 
 impl Side {
-    /// Returns a side that awaits its first survey. Fails if no host of the URL lets the user in.
+    /// Returns a side that awaits its first survey. Fails if no host of the URL lets the user in, or if its hosts have different data.
     pub fn open(name: &'static str, url: Url, purpose: Purpose) -> Step<Side> {
-        let refuse = |why| Fault::Fatal(format!("The {name}: {why}"));
-        let login = url.sentinel.as_ref().map_or(&url.login, |(_, login)| login);
-        let info =
-            Info(connect_any(&url.seeds, login).and_then(|mut seed| seed.text(&["INFO"])).map_err(refuse)?);
-        if url.sentinel.is_none() && !info.text("sentinel_masters").is_empty() {
-            return Err(refuse(
-                "this is a Sentinel, whose URL is like redis+sentinel://host:26379/name".into(),
-            ));
+        let hosts = Hosts::ask(name, &url)?;
+        let mut guides: VecDeque<Address> = hosts.members.iter().cloned().collect();
+        if url.sentinel.is_some() {
+            guides.extend(url.seeds.iter().filter(|seed| !hosts.members.contains(seed)).cloned());
         }
         Ok(Side {
             name,
             purpose,
-            is_cluster: info.number("cluster_enabled") == 1,
+            hosts,
             guide: None,
-            guides: url.seeds.iter().cloned().collect(),
+            guides,
             url,
             connections: BTreeMap::new(),
             nodes: Vec::new(),
@@ -111,7 +108,41 @@ impl Side {
     }
 
     pub fn is_cluster(&self) -> bool {
-        self.is_cluster
+        self.hosts.is_cluster
+    }
+
+    /// Returns whether the side is a server outside of a cluster, and without Sentinels.
+    fn is_single(&self) -> bool {
+        !self.is_cluster() && self.url.sentinel.is_none()
+    }
+
+    /// Returns why nothing is known of some hosts of the URL.
+    pub fn unknown_hosts(&self) -> &[String] {
+        &self.hosts.unknown
+    }
+
+    /// Fails if a host that does not answer may be an independent server. A cluster and Sentinels name all of their nodes themselves.
+    pub fn refuse_unknown_hosts(&self) -> Step {
+        match self.hosts.unknown.first().filter(|_| self.is_single()) {
+            Some(why) => Err(Fault::Passing(format!(
+                "The {}: {why}. That host may have other keys. If it has none, take it out of the URL.",
+                self.name
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Fails if a host of the URL has turned out to have other data.
+    pub fn check_hosts(&self) -> Step {
+        if !self.hosts.unknown.is_empty() || self.is_single() && self.url.seeds.len() > 1 {
+            Hosts::ask(self.name, &self.url)?;
+        }
+        Ok(())
+    }
+
+    /// Returns how many keys the primaries have evicted since their start.
+    pub fn evicted_keys(&self) -> u64 {
+        self.nodes.iter().map(|node| node.info.number("evicted_keys")).fold(0, u64::saturating_add)
     }
 
     /// Returns the primaries. Their indexes hold until the next survey.
@@ -258,7 +289,11 @@ impl Side {
         let mut questions = Vec::new();
         // INFO comes first: a slot that the node has afterwards had not left at that offset.
         write_command(&mut questions, ["INFO"]);
-        if self.is_cluster {
+        let (is_cluster, purpose) = (self.is_cluster(), self.purpose);
+        if purpose == Purpose::Writing {
+            write_command(&mut questions, ["INFO", "commandstats"]);
+        }
+        if is_cluster {
             write_command(&mut questions, ["CLUSTER", "INFO"]);
             write_command(&mut questions, ["CLUSTER", "NODES"]);
         }
@@ -268,8 +303,7 @@ impl Side {
         }
         let (mut nodes, mut moving, mut missing) = (Vec::new(), SlotSet::new(), SlotSet::full());
         for address in &addresses {
-            let is_cluster = self.is_cluster;
-            let node = read_node(self.connect(address)?, is_cluster, &mut moving)?;
+            let node = read_node(self.connect(address)?, is_cluster, purpose, &mut moving)?;
             if !node.slots.is_subset(&missing) {
                 return Err(Fault::Passing(format!("{address} and another node claim the same slots")));
             }
@@ -287,8 +321,8 @@ impl Side {
         let address = self.guides[0].clone();
         let login = match &self.url.sentinel {
             Some((_, login)) => login,
-            None if self.is_cluster => &self.url.login,
-            None => return Ok(vec![address]),
+            None if self.is_cluster() => &self.url.login,
+            None => return Ok(vec![self.single_primary()?]),
         };
         let guide = match &mut self.guide {
             Some(guide) => guide,
@@ -301,7 +335,7 @@ impl Side {
         let replicas =
             primaries.iter().flat_map(|primary| primary.replicas.iter().map(|(_, address)| address));
         let known: Vec<_> =
-            primaries.iter().map(|one| &one.address).chain(replicas).chain(&self.url.seeds).collect();
+            primaries.iter().map(|one| &one.address).chain(replicas).chain(&self.hosts.members).collect();
         self.guides.retain(|guide| *guide == address || known.contains(&guide));
         for other in known {
             if !self.guides.contains(other) {
@@ -314,6 +348,18 @@ impl Side {
         Ok(addresses)
     }
 
+    /// Returns the host that is connected. Otherwise all hosts are asked, because another one may have been promoted.
+    fn single_primary(&self) -> Step<Address> {
+        match (self.connections.keys().next(), &self.url.seeds[..]) {
+            (Some(address), _) | (None, [address]) => Ok(address.clone()),
+            // After a failover, the old primary may be one for a while, too.
+            _ => match Hosts::ask(self.name, &self.url) {
+                Ok(mut hosts) => Ok(hosts.members.swap_remove(0)),
+                Err(fault) => Err(Fault::Passing(fault.to_string())),
+            },
+        }
+    }
+
     fn connect(&mut self, address: &Address) -> Step<&mut Connection> {
         if !self.connections.contains_key(address) {
             let mut client = Client::connect_within(address, &self.url.login, SURVEY_WITHIN)?;
@@ -324,9 +370,7 @@ impl Side {
             // Reads must not change which keys are evicted.
             client.try_call(&["CLIENT", "NO-TOUCH", if writes { "OFF" } else { "ON" }])?;
             let limits = Limits::of_all([&mut client].into_iter())?;
-            let allowed = client.try_call(&["CONFIG", "GET", "cluster-allow-cross-slot"])?;
-            let crosses_slots = !self.is_cluster
-                || matches!(allowed, Response::Array(pair) if pair.contains(&Response::Text(b"yes".into())));
+            let crosses_slots = !self.is_cluster() || writes && may_cross_slots(&mut client)?;
             let connection =
                 Connection { client, highest_database: 0, limits, crosses_slots, is_only_writer: false };
             self.connections.insert(address.clone(), connection);
@@ -335,7 +379,15 @@ impl Side {
     }
 }
 
-fn ask_sentinel(sentinel: &mut Client, name: &str) -> Step<Address> {
+/// Returns whether a node of a cluster takes commands over several of its slots. One with a plain port does so on request.
+fn may_cross_slots(node: &mut Client) -> Step<bool> {
+    node.try_call(&["CLIENT", "CAPA", "cross-slot"])?;
+    let allowed = node.try_call(&["CONFIG", "GET", "cluster-allow-cross-slot"])?;
+    Ok(matches!(allowed, Response::Array(pair) if pair.contains(&Response::Text(b"yes".into())))
+        || matches!(node.try_call(&["EXISTS", "a", "b"])?, Response::Integer(_)))
+}
+
+pub(super) fn ask_sentinel(sentinel: &mut Client, name: &str) -> Step<Address> {
     let primary = match sentinel.call(&["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name])? {
         Response::Array(parts) => match &parts[..] {
             [Response::Text(host), Response::Text(port)] => {
@@ -351,17 +403,28 @@ fn ask_sentinel(sentinel: &mut Client, name: &str) -> Step<Address> {
 }
 
 /// Reads the answers of a node to a survey, and adds its slots that move.
-fn read_node(connection: &mut Connection, is_cluster: bool, moving: &mut SlotSet) -> Step<Node> {
+fn read_node(
+    connection: &mut Connection,
+    is_cluster: bool,
+    purpose: Purpose,
+    moving: &mut SlotSet,
+) -> Step<Node> {
     let client = &mut connection.client;
     let address = client.address().clone();
     let unfit = |why: &str| Fault::Passing(format!("{address} {why}"));
     client.set_patience(SURVEY_WITHIN)?;
-    let mut read = || match client.read()? {
+    let read = |client: &mut Client| match client.read()? {
         Response::Text(text) => Ok(Info::of(&text)),
         Response::Error(error) => Err(unfit(&format!("answers: {error}"))),
         _ => Err(unfit("does not describe itself")),
     };
-    let (info, mut slots) = (read()?, SlotSet::full());
+    let (mut info, mut slots) = (read(client)?, SlotSet::full());
+    if purpose == Purpose::Writing {
+        // A managed server may keep its statistics to itself.
+        if let Response::Text(statistics) = client.read()? {
+            info.0 += &Info::of(&statistics).0;
+        }
+    }
     if info.is_replica() {
         return Err(unfit("is a replica, and the mirror needs its primary"));
     }
@@ -369,8 +432,9 @@ fn read_node(connection: &mut Connection, is_cluster: bool, moving: &mut SlotSet
         return Err(unfit("is loading its data"));
     }
     if is_cluster {
-        let is_ok = read()?.text("cluster_state") == "ok";
-        let own = members::own(&read()?.0, &address).ok_or_else(|| unfit("is not a primary any more"))?;
+        let is_ok = read(client)?.text("cluster_state") == "ok";
+        let own =
+            members::own(&read(client)?.0, &address).ok_or_else(|| unfit("is not a primary any more"))?;
         if !is_ok && !own.slots.is_empty() {
             return Err(unfit("says that its cluster is down"));
         }

@@ -10,6 +10,7 @@ const FORM: &str =
     "a URL is like redis://host:6379, rediss://user:password@host:6379 or redis+sentinel://host:26379/name. \
                     In a password, write / ? % as %2F %3F %25";
 
+#[derive(Clone)]
 pub struct Url {
     /// The nodes to ask first, or the Sentinels.
     pub seeds: Vec<Address>,
