@@ -5,7 +5,8 @@
 //! 2. Keys are dumped only while all shards are in step with the last survey. So no older snapshot overwrites a dump, and the
 //!    offsets of a dump are those of the stream that is followed.
 //! 3. While the source is down, what it has sent before still reaches the target.
-//! 4. Once another client has written to the target, no snapshot, sweep or flush overwrites its keys, except with `--replace`.
+//! 4. Once another client has written to the target, the mirror stops before a snapshot or a sweep, except with `--replace`.
+//!    A deletion then makes its slot stale, and so stops it, too.
 
 use super::changes::Room;
 use super::copy::{Compared, Copier, Difference, Sweep, MISSING};
@@ -33,8 +34,6 @@ const IDLE: Duration = Duration::from_millis(5);
 const RETRY: Duration = Duration::from_millis(100);
 /// How long the start waits for a side whose nodes answer, but do not serve.
 const START_WITHIN: Duration = Duration::from_secs(30);
-/// How long the end of a slot move may take to explain writes that the mirror has not sent.
-const MOVE_WITHIN: Duration = Duration::from_secs(60);
 /// How many shards are asked for a snapshot at a time. All but one wait in their spools.
 const SNAPSHOTS_AT_ONCE: usize = 4;
 
@@ -54,8 +53,6 @@ pub struct Follower<'a> {
     definitions_at: Instant,
     /// Since when the surveys of the source have failed.
     failing_since: Option<Instant>,
-    /// Since when rule 4 has held a copy back.
-    held_since: Option<Instant>,
     writes: u64,
 }
 
@@ -75,7 +72,6 @@ impl<'a> Follower<'a> {
             survey_at: Instant::now(),
             definitions_at: Instant::now(),
             failing_since: None,
-            held_since: None,
             writes: 0,
         }
     }
@@ -145,12 +141,10 @@ impl<'a> Follower<'a> {
         if self.are_sides_well() && began >= self.definitions_at {
             self.copy_definitions()?;
         }
+        self.refuse_forbidden_copy()?;
         // Copying gets as much time as following, so that it ends under any load.
         let until = Instant::now() + began.elapsed();
-        while self.copier.target.trouble().is_none()
-            && self.may_copy()?
-            && (self.load_some()? || self.sweep_some()?)
-        {
+        while self.copier.target.trouble().is_none() && (self.load_some()? || self.sweep_some()?) {
             has_worked = true;
             if Instant::now() >= until {
                 break;
@@ -165,22 +159,17 @@ impl<'a> Follower<'a> {
         self.copier.target.trouble().map_or(Ok(()), |why| Err(Fault::Passing(why.into())))
     }
 
-    /// Rule 4. Fails if a copy is due that must not be made.
-    fn may_copy(&mut self) -> Step<bool> {
+    /// Rule 4.
+    fn refuse_forbidden_copy(&self) -> Step {
         let tracker = &self.copier.tracker;
-        let is_due = !tracker.stale().is_empty()
-            || !tracker.swept().is_empty()
-            || self.shards.iter().any(Shard::has_snapshot);
-        if self.options.replace || !self.copier.marker.has_other_writers() || !is_due {
-            self.held_since = None;
-            return Ok(true);
-        }
-        let held = self.held_since.get_or_insert_with(Instant::now).elapsed();
-        match self.copier.target.nodes().len() > 1 && held < MOVE_WITHIN {
-            true => Ok(false),
-            false => Err(Fault::Fatal(format!(
-                "Other clients have written to the target, so the mirror stops. {REMEDY}"
-            ))),
+        let is_due = || {
+            !tracker.stale().is_empty()
+                || !tracker.swept().is_empty()
+                || self.shards.iter().any(Shard::has_snapshot)
+        };
+        match self.copier.marker.forbids_deletions() && is_due() {
+            true => Err(Fault::Fatal(format!("Other clients have written to the target, so the mirror stops before it deletes keys. {REMEDY}"))),
+            false => Ok(()),
         }
     }
 
@@ -364,6 +353,7 @@ impl<'a> Follower<'a> {
             self.copier.tracker.begin_sweep(&slots);
             self.sweep = (!slots.is_empty()).then(|| Sweep::new(&self.source, &self.copier.target, &slots));
         }
+        self.refuse_forbidden_copy()?;
         let Some(sweep) = &mut self.sweep else { return Ok(false) };
         match sweep.step(&mut self.source, &mut self.copier.target, self.copier.tracker.swept())? {
             Some(compared) => self.mend(compared)?,
@@ -458,9 +448,6 @@ impl<'a> Follower<'a> {
         let tracker = &self.copier.tracker;
         if let Some(why) = self.source.trouble() {
             return Some(why.into());
-        }
-        if self.held_since.is_some() {
-            return Some("other clients have written to the target, unless its slots are moving".into());
         }
         if let Some(fault) = self.shards.iter().find_map(Shard::end) {
             return Some(fault.to_string());

@@ -53,6 +53,8 @@ pub struct Marker {
     claim: Claim,
     #[serde(skip)]
     own: OwnWrites,
+    #[serde(skip)]
+    replaces: bool,
     /// Whether an earlier run has had the same source.
     #[serde(skip)]
     pub is_resumed: bool,
@@ -72,6 +74,8 @@ struct OwnWrites {
     /// How many surveys have to pass until all commands of broken connections are counted, and all of earlier runs.
     unsure_surveys: u8,
     blind_surveys: u8,
+    /// Whether there were more writes, and no slot move explains them.
+    has_others: bool,
 }
 
 /// What this run expects to find in the key.
@@ -149,7 +153,16 @@ impl Marker {
         };
         let own = OwnWrites { blind_surveys: UNSURE_SURVEYS, ..OwnWrites::default() };
         let evicted_keys = options.allow_evictions.then_some(0);
-        Ok(Marker { version: VERSION, source: name, run, tally: None, own, evicted_keys, ..earlier })
+        Ok(Marker {
+            version: VERSION,
+            source: name,
+            run,
+            tally: None,
+            own,
+            replaces: options.replace,
+            evicted_keys,
+            ..earlier
+        })
     }
 
     /// Rule 4. Nobody watches a standby, so it goes on unless there is a sign of other writers.
@@ -172,20 +185,28 @@ impl Marker {
 
     /// Returns whether another client has written to the target during this run.
     pub fn has_other_writers(&self) -> bool {
-        self.own.survey.is_exceeded
+        self.own.has_others
+    }
+
+    /// Returns whether the target may have data of other clients, and the operator has not asked to delete that.
+    pub fn forbids_deletions(&self) -> bool {
+        self.own.has_others && !self.replaces
     }
 
     /// Takes a survey of the target. `had_trouble` says that some commands before it may not have arrived yet.
-    pub fn handle_survey(&mut self, target: &Side, changes: &Changes, had_trouble: bool) {
+    pub fn handle_survey(&mut self, target: &mut Side, changes: &Changes, had_trouble: bool) {
         if self.claim == Claim::Held && changes.lost.contains(its_slot()) {
             self.claim = Claim::Shaken;
         }
         let own = &mut self.own;
         let growth = own.survey.growth(&Count::of(target.nodes(), &changes.lost));
-        // A node that imports slots counts their keys as writes, and does not tell before the slots are its own.
-        let has_moved = changes.lost.is_empty() && !changes.moved.is_empty();
-        let is_exceeded = own.survey.is_exceeded || own.blind_surveys == 0 && growth > own.sent;
-        own.survey = Tally::new(&Count::of(target.nodes(), &SlotSet::new()), is_exceeded && !has_moved);
+        // A node that imports slots counts their keys as writes. If the import has just ended, only the next survey shows it.
+        let (has_moved, is_alone) =
+            (changes.lost.is_empty() && !changes.moved.is_empty(), target.nodes().len() == 1);
+        let is_exceeded =
+            own.blind_surveys == 0 && growth > own.sent && !has_moved && (is_alone || !target.is_migrating());
+        own.has_others |= is_exceeded && is_alone || own.survey.is_exceeded && !has_moved;
+        own.survey = Tally::new(&Count::of(target.nodes(), &SlotSet::new()), is_exceeded || own.has_others);
         own.unsure_surveys = if had_trouble { UNSURE_SURVEYS } else { own.unsure_surveys }.saturating_sub(1);
         own.sent = if own.unsure_surveys > 0 { own.sent.saturating_sub(growth) } else { 0 };
         own.allowed = own.sent;

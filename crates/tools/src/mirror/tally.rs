@@ -14,10 +14,10 @@ use std::collections::BTreeMap;
 /// What a survey shows of one primary.
 pub struct Count {
     id: String,
-    /// `None` if the node does not tell them, or if they include the commands of a primary that it has followed meanwhile.
+    /// `None` if the node does not tell them, or if they may include the commands of a primary that it has followed meanwhile.
     writes: Option<u64>,
     /// Whether all of its writes have come from clients.
-    has_never_followed: bool,
+    are_of_clients: bool,
     keys: u64,
 }
 
@@ -45,9 +45,11 @@ impl Count {
     /// Returns the counts of primaries. The nodes of the slots `lost` may have been replicas since the last survey.
     pub fn of(nodes: &[Node], lost: &SlotSet) -> Vec<Count> {
         let count = |node: &Node| {
-            let has_never_followed = node.info.text("total_net_repl_input_bytes") == "0";
-            let writes = node.info.writes().filter(|_| has_never_followed || !node.slots.intersects(lost));
-            Count { id: node.id.clone(), writes, has_never_followed, keys: node.keys }
+            // Ringslot counts the commands of the AOF that it has loaded.
+            let are_of_clients = node.info.text("total_net_repl_input_bytes") == "0"
+                && !(node.is_ringslot && node.info.number("aof_enabled") == 1);
+            let writes = node.info.writes().filter(|_| are_of_clients || !node.slots.intersects(lost));
+            Count { id: node.id.clone(), writes, are_of_clients, keys: node.keys }
         };
         nodes.iter().filter(|node| !node.slots.is_empty()).map(count).collect()
     }
@@ -67,7 +69,7 @@ impl Tally {
     /// Returns how many writes the nodes have had since this tally at least.
     pub fn growth(&self, counts: &[Count]) -> u64 {
         let growth = counts.iter().filter_map(|count| {
-            let before = self.writes.get(&count.id).copied().or(count.has_never_followed.then_some(0))?;
+            let before = self.writes.get(&count.id).copied().or(count.are_of_clients.then_some(0))?;
             count.writes?.checked_sub(before)
         });
         growth.fold(0, u64::saturating_add)
@@ -109,8 +111,8 @@ fn keys(counts: &[Count]) -> u64 {
 mod tests {
     use super::*;
 
-    fn node(id: &str, writes: u64, keys: u64, has_never_followed: bool) -> [Count; 1] {
-        [Count { id: id.into(), writes: Some(writes), has_never_followed, keys }]
+    fn node(id: &str, writes: u64, keys: u64, are_of_clients: bool) -> [Count; 1] {
+        [Count { id: id.into(), writes: Some(writes), are_of_clients, keys }]
     }
 
     #[test]

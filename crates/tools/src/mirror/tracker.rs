@@ -131,7 +131,7 @@ impl Tracker {
         slots.iter().for_each(|slot| self.doubt_slot(slot));
     }
 
-    fn doubt_slot(&mut self, slot: Slot) {
+    pub fn doubt_slot(&mut self, slot: Slot) {
         self.stale.insert(slot);
         self.swept.remove(slot);
         self.unsure_until[slot.index()] = 0;

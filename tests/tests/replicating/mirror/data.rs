@@ -34,8 +34,7 @@ pub fn await_equal(mirror: &mut Mirror, source: &[&Server], target: &[&Server]) 
 #[track_caller]
 pub fn finish_equal(mirror: Mirror, source: &[&Server], target: &[&Server]) {
     let what = format!("{}both sides are equal", mirror.finish());
-    // Only a slot that moves in the target may look like another writer.
-    assert!(target.len() > 1 || !what.contains("has not sent"), "{what}");
+    assert!(!what.contains("has not sent"), "{what}");
     wait::until_ok(&what, EXPIRED, || compare(&read(source)?, &read(target)?, target.len()));
 }
 

@@ -68,6 +68,12 @@ fn a_write_to_any_shard_counts_and_a_read_does_not() {
 }
 
 fn a_forgotten_run_deletes_no_new_key(flags: &[&str]) {
+    for deletion in ["FLUSHALL", "DEL key:1"] {
+        forgotten_run(flags, deletion);
+    }
+}
+
+fn forgotten_run(flags: &[&str], deletion: &str) {
     let (source, target) = pair();
     run(&source, "DEBUG POPULATE 20");
     let mut mirror = Mirror::between(&source, &target, flags).following();
@@ -76,7 +82,7 @@ fn a_forgotten_run_deletes_no_new_key(flags: &[&str]) {
     mirror.until("a warning", |mirror| {
         mirror.notes().contains("has not sent").then_some(()).ok_or(mirror.notes())
     });
-    run(&source, "FLUSHALL");
+    run(&source, deletion);
     interrupt(mirror.pid());
     mirror.fails_with(&["Other clients have written"]);
     Mirror::between(&source, &target, flags).fails_with(&["Other clients have written"]);

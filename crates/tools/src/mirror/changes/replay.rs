@@ -187,8 +187,7 @@ impl Replay<'_> {
 
     /// Replays FLUSHDB or FLUSHALL key by key, because the target's nodes also have the keys of other shards and of later dumps.
     fn flush(&mut self, database: Option<u64>, offset: u64) {
-        // The follower decides whether the keys of others may go.
-        if self.marker.has_other_writers() {
+        if self.marker.forbids_deletions() {
             return self.tracker.doubt_slots(self.slots);
         }
         let mut listing = Listing::new(self.target, self.slots).of_database(database);
@@ -233,6 +232,9 @@ impl Replay<'_> {
 
     fn plan<'c>(&mut self, sent: Sent<'c>, bytes: &[u8], outgoing: &mut Outgoing<'c>) {
         let write = sent.write;
+        if write.is_deletion() && self.marker.forbids_deletions() {
+            return write.for_each_key(|name, _| self.tracker.doubt_slot(slot::slot_of(name)));
+        }
         let (mut first, mut are_alike, mut are_skipped) = (None, true, true);
         write.for_each_key(|name, _| {
             let judged = self.judge(sent.database, name, sent.offset);

@@ -156,6 +156,10 @@ impl Copier {
         if marker::is_its_key(key.database, &key.name) {
             return Ok(());
         }
+        if self.marker.forbids_deletions() {
+            self.tracker.doubt_slot(key.slot());
+            return Ok(());
+        }
         let mut command = Vec::new();
         write_command(&mut command, [&b"UNLINK"[..], &key.name]);
         self.push(key, &command)

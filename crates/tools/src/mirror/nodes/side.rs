@@ -230,6 +230,21 @@ impl Side {
         }
     }
 
+    /// Returns whether an atomic migration is under way, of which CLUSTER NODES shows nothing. Redis and Valkey are asked differently.
+    pub fn is_migrating(&mut self) -> bool {
+        const ENDS: [&[u8]; 5] = [b"completed", b"success", b"failed", b"canceled", b"cancelled"];
+        let is_active = |field: &[Response]| matches!(field, [Response::Text(name), Response::Text(state)] if name == b"state" && !ENDS.contains(&&state[..]));
+        let questions: [&[&str]; 2] =
+            [&["CLUSTER", "MIGRATION", "STATUS", "ALL"], &["CLUSTER", "GETSLOTMIGRATIONS"]];
+        (0..self.nodes.len()).any(|node| {
+            questions.iter().any(|question| {
+                let Response::Array(jobs) = self.call(node, 0, question) else { return false };
+                jobs.iter()
+                    .any(|job| matches!(job, Response::Array(fields) if fields.chunks(2).any(is_active)))
+            })
+        })
+    }
+
     /// Waits until the connected replicas have what was written, so that a failover does not lose it.
     pub fn await_replicas(&mut self) -> Step {
         for node in self.serving() {
