@@ -131,7 +131,7 @@ impl Tracker {
         slots.iter().for_each(|slot| self.doubt_slot(slot));
     }
 
-    fn doubt_slot(&mut self, slot: Slot) {
+    pub fn doubt_slot(&mut self, slot: Slot) {
         self.stale.insert(slot);
         self.swept.remove(slot);
         self.unsure_until[slot.index()] = 0;
@@ -151,6 +151,14 @@ impl Tracker {
             (Some(old), _) => {
                 self.insert(key, Tracked { dumped, rests_until_ms: rests_until_ms.max(old.rests_until_ms) })
             }
+        }
+    }
+
+    /// Lets the keys that are due be dumped at once.
+    pub fn end_rests(&mut self) {
+        for (_, key) in self.due.split_off(&(1, Key::new(0, b""))) {
+            self.remove(&key);
+            self.insert(key, Tracked { dumped: None, rests_until_ms: 0 });
         }
     }
 

@@ -34,6 +34,7 @@ pub fn await_equal(mirror: &mut Mirror, source: &[&Server], target: &[&Server]) 
 #[track_caller]
 pub fn finish_equal(mirror: Mirror, source: &[&Server], target: &[&Server]) {
     let what = format!("{}both sides are equal", mirror.finish());
+    assert!(!what.contains("has not sent"), "{what}");
     wait::until_ok(&what, EXPIRED, || compare(&read(source)?, &read(target)?, target.len()));
 }
 
