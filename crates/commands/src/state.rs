@@ -13,6 +13,7 @@ pub mod functions;
 pub mod hand_over;
 pub mod health;
 mod key_filter;
+pub(crate) mod key_reading;
 pub mod repeats;
 pub(crate) mod scripts;
 pub mod search;

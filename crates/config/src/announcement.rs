@@ -9,7 +9,7 @@ pub struct Version(pub [u8; 3]);
 /// The server as which a node introduces itself in INFO, HELLO and scripts. Its commands and formats do not depend on that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Announcement {
-    /// Redis 7.4.0. Libraries use the TTLs of hash fields, and their client-side cache, only from this version on.
+    /// Redis 8.8.0, the newest version whose commands the node has.
     #[default]
     Default,
     /// This version of Redis.
@@ -64,7 +64,7 @@ impl Announcement {
     pub fn redis_version(self) -> Version {
         match self {
             Announcement::Redis(version) => version,
-            Announcement::Default => Version([7, 4, 0]),
+            Announcement::Default => Version([8, 8, 0]),
             Announcement::Valkey(_) => Version::FORK,
         }
     }

@@ -42,7 +42,11 @@ fn directives_are_marked_as_obeyed_if_and_only_if_the_server_acts_on_them() {
     code.push_str(
         "config.enable_protected_configs() config.new_users_have_all_channels() config.protected_mode()",
     );
-    let getters = getters(concat!(include_str!("../src/getters.rs"), include_str!("../src/headroom.rs"), include_str!("../src/series.rs")));
+    let getters = getters(concat!(
+        include_str!("../src/getters.rs"),
+        include_str!("../src/headroom.rs"),
+        include_str!("../src/series.rs")
+    ));
     let mut wrong = Vec::new();
     for id in Id::ALL {
         let name = format!("{id:?}");

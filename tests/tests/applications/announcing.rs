@@ -33,12 +33,12 @@ fn clients_scripts_and_functions_hear_of_a_change_and_files_do_not() {
     client.call(&["FUNCTION", "LOAD", &library]);
     let sha = client.call(&["SCRIPT", "LOAD", CONSTANTS]).text();
     for (announced, expected) in [
-        ("default", ["server redis version 7.4.0", "7.4.0", "7.4.0 459776 redis 7.2.4"]),
+        ("default", ["server redis version 8.8.0", "8.8.0", "8.8.0 526336 redis 7.2.4"]),
         (
             "valkey 9.1.0",
             ["server valkey version 9.1.0", "7.2.4 valkey 9.1.0 ga standalone", "7.2.4 459268 valkey 9.1.0"],
         ),
-        ("redis 8.8.0", ["server redis version 8.8.0", "8.8.0", "8.8.0 526336 redis 7.2.4"]),
+        ("redis 7.4.0", ["server redis version 7.4.0", "7.4.0", "7.4.0 459776 redis 7.2.4"]),
     ] {
         client.call(&["CONFIG", "SET", "announce-server", announced]).ok();
         for call in [["EVALSHA", &sha, "0"], ["FCALL", "f", "0"]] {

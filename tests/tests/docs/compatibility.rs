@@ -106,7 +106,7 @@ fn all_commands_of_redis_are_built_and_each_other_one_has_a_page() {
     let mut built = commands_of(&Program::subject());
     built.retain(|name| commands::page_of_own(name).is_none());
     // The page of its module has such a command.
-    let pages = ["json", "sketches", "search", "vector-sets"]
+    let pages = ["json", "sketches", "time-series", "search", "vector-sets"]
         .map(|page| read(&format!("docs/manual/{page}.md")))
         .concat();
     let of_modules: Vec<String> =

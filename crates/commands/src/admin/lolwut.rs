@@ -90,7 +90,7 @@ mod tests {
         {
             let text = node.run(&format!("LOLWUT {options}"));
             assert_eq!(text.matches("\\n").count(), rows + 1, "{options}");
-            assert!(text.len() < 8000 && text.contains("Redis ver. 7.4.0 (Ringslot "), "{text}");
+            assert!(text.len() < 8000 && text.contains("Redis ver. 8.8.0 (Ringslot "), "{text}");
         }
         for options in ["VERSION x", "VERSION 5 1 1 x", "VERSION 6 x"] {
             assert_eq!(node.run(&format!("LOLWUT {options}")), format!("-{}", CommandError::NotInteger));

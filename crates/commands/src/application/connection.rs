@@ -282,7 +282,7 @@ mod tests {
     #[test]
     fn hello_tells_the_announced_server() {
         for (announced, name, version) in [
-            ("default", "redis", "7.4.0"),
+            ("default", "redis", "8.8.0"),
             ("redis 8.8.0", "redis", "8.8.0"),
             ("valkey 9.1.0", "valkey", "9.1.0"),
         ] {

@@ -86,35 +86,6 @@ pub fn log_denial(error: &CommandError, session: &Session, node: &NodeFacts, con
     }
 }
 
-/// The reading of a key in a database.
-pub(crate) struct Reading<'a> {
-    pub command: usize,
-    pub db: u16,
-    pub key: &'a [u8],
-}
-
-impl acl::Call for Reading<'_> {
-    fn command(&self) -> Option<usize> {
-        Some(self.command)
-    }
-
-    fn first_argument(&self) -> Option<&[u8]> {
-        None
-    }
-
-    fn find_key(&self, allows: impl Fn(&[u8], acl::Access) -> bool) -> Option<usize> {
-        (!allows(self.key, acl::Access { read: true, write: false })).then_some(0)
-    }
-
-    fn find_channel(&self, _: impl Fn(&[u8], bool) -> bool) -> Option<usize> {
-        None
-    }
-
-    fn find_database(&self, allowed: &acl::Databases) -> Option<usize> {
-        (!allowed.contains(self.db.into())).then_some(0)
-    }
-}
-
 impl acl::Call for Call<'_> {
     #[inline]
     fn command(&self) -> Option<usize> {

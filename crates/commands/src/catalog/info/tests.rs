@@ -84,7 +84,7 @@ fn counters_of_all_cores_are_added() {
         let found: Vec<_> = all.iter().filter(|(field, _)| field == name).map(|(_, value)| value).collect();
         assert_eq!(found, [value], "{name}");
     };
-    is("redis_version", "7.4.0");
+    is("redis_version", "8.8.0");
     is("redis_mode", "standalone");
     is("uptime_in_seconds", "100000");
     is("uptime_in_days", "1");

@@ -2,8 +2,8 @@
 
 use super::{write_labels, Finds, Found, Round, RowWriter, Selection, Shown, Wanted};
 use crate::error::CommandError;
-use crate::framework::rights::Reading;
 use crate::state::budget::Budget;
+use crate::state::key_reading::Reading;
 use crate::state::search::{Held, Next, Task};
 use acl::UserId;
 use config::Config;
