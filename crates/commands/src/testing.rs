@@ -42,6 +42,21 @@ pub struct TestNode {
     pub may_use_slot: fn(slot::Slot) -> bool,
 }
 
+/// Checks lines of the form `command -> reply`. A reply that ends with `..` is only a beginning. A command that fails must
+/// count no change.
+#[track_caller]
+pub fn check(node: &mut TestNode, lines: &str) {
+    for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
+        let (command, expected) = line.split_once(" -> ").expect("a command and its reply");
+        let reply = node.run(command);
+        match expected.strip_suffix("..") {
+            Some(beginning) => assert!(reply.starts_with(beginning), "{command}: {reply}"),
+            None => assert_eq!(reply, expected, "{command}"),
+        }
+        assert!(!reply.starts_with('-') || node.take_log(command).is_empty(), "{command}");
+    }
+}
+
 impl TestNode {
     /// Returns what the last command waits for, if it does.
     pub fn take_wait(&mut self) -> Option<crate::framework::Wait> {

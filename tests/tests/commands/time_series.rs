@@ -163,7 +163,11 @@ fn a_query_has_the_series_of_all_shards() {
         let group = "[[room=x [[room x] [__reducer__ sum] [__source__ {a},{b}]] [[5 4] [17 3]]]]";
         check(client, "TS.MRANGE - + WITHLABELS FILTER room=x GROUPBY room REDUCE sum", group);
     }
+    call(&mut clients[0], "ACL SETUSER one on nopass -@all (+ts.mget ~*) (+ts.mrange ~{b}*)").ok();
     call(&mut clients[0], "ACL SETUSER app on nopass ~{b}* +@all").ok();
+    call(&mut clients[0], "AUTH one any").ok();
+    let replies = clients[0].pipeline(&[args("TS.MGET FILTER room=x"), args("TS.MRANGE - + FILTER room=x")]);
+    assert!(matches!(replies[0], Value::Array(_)) && replies[1].text().starts_with("NOPERM"), "{replies:?}");
     call(&mut clients[0], "AUTH app any").ok();
     check(&mut clients[0], "TS.QUERYINDEX room=z", "[{b}2]");
     assert!(call(&mut clients[0], "TS.MGET FILTER room=x").text().starts_with("NOPERM"));

@@ -1,7 +1,8 @@
 //! The commands on time series. The crate `timeseries` has the values.
 //!
-//! 1. What the clock or the configuration has decided is logged as arguments. A replica does its own compactions.
-//! 2. The other end of a rule is a [further key](crate::framework::further).
+//! 1. What the clock or the configuration has decided is logged as arguments.
+//! 2. The other end of a rule is a [further key](crate::framework::further). Its changes are logged as commands of their own, so
+//!    that the mirror and the moves of slots see them.
 
 mod access;
 mod add;
@@ -65,7 +66,7 @@ pub(crate) const TABLE: &[Command] = &[
     write(Command::new("ts.create", create::create), -2, MAKES).flags(&[Flags::FAST]),
     write(Command::new("ts.createrule", links::createrule), -6, LINKS).with_further(links::further_of_both),
     adding(Command::new("ts.decrby", add::decrby), -3),
-    shrink(Command::new("ts.del", add::del), 4, DELETES).with_further(links::further_of_first),
+    shrink(Command::new("ts.del", add::del), -4, DELETES).with_further(links::further_of_first),
     shrink(Command::new("ts.deleterule", links::deleterule), 3, LINKS).flags(&[Flags::FAST]),
     read(Command::new("ts.get", read::get), -2, READS).with_further(read::further),
     adding(Command::new("ts.incrby", add::incrby), -3),

@@ -5,25 +5,10 @@ mod filters;
 
 use crate::framework::patch::{Call, Patch};
 use crate::framework::{Table, TypeLimits};
-use crate::testing::TestNode;
+use crate::testing::{check, TestNode};
 use resp::OwnedBatch;
 
 const WRONG_TYPE: &str = "-WRONGTYPE Operation against a key holding the wrong kind of value";
-
-/// Checks lines of the form `command -> reply`. A reply that ends with `..` is only a beginning. A command that fails must
-/// count no change.
-#[track_caller]
-fn check(node: &mut TestNode, lines: &str) {
-    for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
-        let (command, expected) = line.split_once(" -> ").expect("a command and its reply");
-        let reply = node.run(command);
-        match expected.strip_suffix("..") {
-            Some(beginning) => assert!(reply.starts_with(beginning), "{command}: {reply}"),
-            None => assert_eq!(reply, expected, "{command}"),
-        }
-        assert!(!reply.starts_with('-') || node.take_log(command).is_empty(), "{command}");
-    }
-}
 
 /// Returns the payload of DUMP.
 fn payload(node: &mut TestNode, key: &str) -> Vec<u8> {

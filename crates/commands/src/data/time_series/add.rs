@@ -2,13 +2,15 @@
 
 use super::access::{change, existing, finite, foresee, natural, series_of};
 use super::create::{defaults, make, Named};
-use super::{links, request, Outcome};
+use super::links::{self, NO_COMPACTION};
+use super::{request, Outcome};
 use crate::error::CommandError;
 use crate::framework::further::Outlook;
 use crate::framework::patch::Call;
 use crate::framework::words::is;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Undo, Value};
+use datatypes::sorted_set::parse_score;
 use datatypes::Decimal;
 use keyspace::Key;
 use resp::{parse_integer, Args, Reply};
@@ -24,10 +26,11 @@ fn read_time(text: &[u8], now_ms: u64) -> Outcome<u64> {
     }
 }
 
-fn read_sample(args: Args<'_>, at: usize, now_ms: u64) -> Outcome<Sample> {
-    let text = args.get(at + 1);
-    let value =
-        finite(text).or_else(|| is(text.strip_prefix(b"-").unwrap_or(text), "NAN").then_some(f64::NAN));
+/// A compaction may have an infinite value, so a primary or the AOF may send one.
+fn read_sample(cx: &Exec<'_>, args: Args<'_>, at: usize) -> Outcome<Sample> {
+    let (text, now_ms) = (args.get(at + 1), cx.now.unix_ms());
+    let number = parse_score(text).filter(|number| number.is_finite() || cx.session.stream.is_some());
+    let value = number.or_else(|| is(text.strip_prefix(b"-").unwrap_or(text), "NAN").then_some(f64::NAN));
     let value = value.ok_or_else(|| CommandError::of_series("invalid value"))?;
     Ok(Sample { time: read_time(args.get(at), now_ms)?, value })
 }
@@ -82,13 +85,33 @@ struct Addition {
     sample: Sample,
     on_duplicate: Option<Policy>,
     event: Event,
+    /// Whether the command has [`NO_COMPACTION`].
+    leaves_destinations: bool,
 }
 
-/// Adds a sample, and does the compactions. Returns what has become of it and by which policy, or `None` if there is no key.
+/// What has become of a sample, by which policy, and whether that has concerned a destination.
+#[derive(Clone, Copy)]
+struct Done {
+    added: Added,
+    policy: Policy,
+    has_compacted: bool,
+}
+
+/// Logs a command. If it has changed destinations, these changes stand before it.
+fn log<'a>(cx: &mut Exec, words: impl IntoIterator<Item = &'a [u8]>, has_compacted: bool) {
+    if cx.effects.wanted {
+        let words = words.into_iter().chain(has_compacted.then_some(NO_COMPACTION.as_bytes()));
+        cx.log(&smallvec::SmallVec::<[&[u8]; 8]>::from_iter(words));
+    }
+}
+
+/// Adds a sample, and does the compactions. Returns `None` if there is no key.
 #[inline]
-fn add_to(cx: &mut Exec, key: Key, addition: Addition) -> Outcome<Option<(Added, Policy)>> {
-    let Addition { sample, on_duplicate, event } = addition;
-    links::check_destinations(cx, &key, |series| series.may_compact(sample.time, true))?;
+fn add_to(cx: &mut Exec, key: Key, addition: Addition) -> Outcome<Option<Done>> {
+    let Addition { sample, on_duplicate, event, leaves_destinations } = addition;
+    links::check_destinations(cx, &key, |series| {
+        !leaves_destinations && series.may_compact(sample.time, true)
+    })?;
     let (config, mut compacted) = (cx.config, Vec::new());
     let added = change(cx, &key, |series| {
         let policy = on_duplicate
@@ -96,14 +119,19 @@ fn add_to(cx: &mut Exec, key: Key, addition: Addition) -> Outcome<Option<(Added,
             .or_else(|| defaults(config).policy)
             .unwrap_or(Policy::Block);
         let added = series.add(sample, policy, &mut compacted)?;
-        Ok(((added, policy), !matches!(added, Added::Ignored(_))))
+        Ok((
+            Done { added, policy, has_compacted: !compacted.is_empty() },
+            !matches!(added, Added::Ignored(_)),
+        ))
     });
     let added = added.map_err(|error| match error {
         CommandError::WrongType => CommandError::of_series("the key is not a TSDB key"),
         other => other,
     })?;
-    if matches!(added, Some((Added::Last | Added::Late, _))) {
+    if !leaves_destinations {
         links::compact(cx, &key, compacted);
+    }
+    if matches!(added, Some(Done { added: Added::Last | Added::Late, .. })) {
         cx.changed(key, event, 1);
     }
     Ok(added)
@@ -111,7 +139,7 @@ fn add_to(cx: &mut Exec, key: Key, addition: Addition) -> Outcome<Option<(Added,
 
 /// Does the same, and first creates a series that is not there.
 #[inline]
-fn add_or_create(cx: &mut Exec, key: Key, named: &Named, addition: Addition) -> Outcome<(Added, Policy)> {
+fn add_or_create(cx: &mut Exec, key: Key, named: &Named, addition: Addition) -> Outcome<Done> {
     if let Some(added) = add_to(cx, key, addition)? {
         return Ok(added);
     }
@@ -122,22 +150,23 @@ fn add_or_create(cx: &mut Exec, key: Key, named: &Named, addition: Addition) -> 
 }
 
 /// Logs a sample whose arguments are known, unless it is ignored. Returns the time of the reply.
-fn log_sample(cx: &mut Exec, key: Key, (time, value): (u64, &[u8]), (added, policy): (Added, Policy)) -> i64 {
+fn log_sample(cx: &mut Exec, key: Key, (time, value): (u64, &[u8]), done: Done) -> i64 {
     let text = Decimal::new(time as i64);
-    let words = [b"TS.ADD", key.bytes, text.as_bytes(), value, b"ON_DUPLICATE", policy.name().as_bytes()];
-    match added {
+    let words =
+        [b"TS.ADD", key.bytes, text.as_bytes(), value, b"ON_DUPLICATE", done.policy.name().as_bytes()];
+    match done.added {
         Added::Ignored(last) => return last as i64,
-        Added::Last => cx.log(&words[..4]),
-        Added::Late => cx.log(&words),
+        Added::Last => log(cx, words.into_iter().take(4), done.has_compacted),
+        Added::Late => log(cx, words, done.has_compacted),
     }
     time as i64
 }
 
 /// TS.ADD key timestamp value [ON_DUPLICATE policy], and the options of TS.CREATE.
 pub(super) fn add(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let (sample, named, key) =
-        (read_sample(args, 2, cx.now.unix_ms())?, Named::read(args, 4)?, cx.key(args, 1));
-    let addition = Addition { sample, on_duplicate: named.on_duplicate, event: Event::TS_ADD };
+    let (sample, named, key) = (read_sample(cx, args, 2)?, Named::read(args, 4)?, cx.key(args, 1));
+    let Named { on_duplicate, leaves_destinations, .. } = named;
+    let addition = Addition { sample, on_duplicate, event: Event::TS_ADD, leaves_destinations };
     let added = add_or_create(cx, key, &named, addition)?;
     reply.integer(log_sample(cx, key, (sample.time, args.get(3)), added));
     Ok(())
@@ -151,8 +180,10 @@ pub(super) fn madd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     reply.array(args.len() / 3);
     for at in (1..args.len()).step_by(3) {
         let key = cx.key(args, at);
-        let time = read_sample(args, at + 1, cx.now.unix_ms()).and_then(|sample| {
-            let added = add_to(cx, key, Addition { sample, on_duplicate: None, event: Event::TS_ADD })?;
+        let time = read_sample(cx, args, at + 1).and_then(|sample| {
+            let addition =
+                Addition { sample, on_duplicate: None, event: Event::TS_ADD, leaves_destinations: false };
+            let added = add_to(cx, key, addition)?;
             let added = added.ok_or_else(|| CommandError::of_series("the key is not a TSDB key"))?;
             Ok(log_sample(cx, key, (sample.time, args.get(at + 2)), added))
         });
@@ -189,12 +220,15 @@ fn increment(cx: &mut Exec, args: Args, (sign, event): (f64, Event), reply: &mut
     if !value.is_finite() {
         return Err(CommandError::of_series("the result would be NaN or infinite"));
     }
-    let addition = Addition { sample: Sample { time, value }, on_duplicate: Some(Policy::Last), event };
-    if let (Added::Ignored(last), _) = add_or_create(cx, key, &named, addition)? {
+    let (sample, leaves_destinations) = (Sample { time, value }, named.leaves_destinations);
+    let addition = Addition { sample, on_duplicate: Some(Policy::Last), event, leaves_destinations };
+    let done = add_or_create(cx, key, &named, addition)?;
+    if let Added::Ignored(last) = done.added {
         reply.integer(last as i64);
         return Ok(());
     }
-    cx.log(&[args.get(0), key.bytes, args.get(2), b"TIMESTAMP", Decimal::new(time as i64).as_bytes()]);
+    let text = Decimal::new(time as i64);
+    log(cx, [args.get(0), key.bytes, args.get(2), b"TIMESTAMP", text.as_bytes()], done.has_compacted);
     reply.integer(time as i64);
     Ok(())
 }
@@ -203,12 +237,19 @@ fn increment(cx: &mut Exec, args: Args, (sign, event): (f64, Event), reply: &mut
 pub(super) fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ((from, to), key, mut compacted) =
         (request::span(args.get(2), args.get(3))?, cx.key(args, 1), Vec::new());
-    links::check_destinations(cx, &key, |_| true)?;
+    let leaves_destinations = args.len() == 5 && is(args.get(4), NO_COMPACTION);
+    if args.len() > 4 && !leaves_destinations {
+        return Err(CommandError::WrongArity("ts.del"));
+    }
+    links::check_destinations(cx, &key, |_| !leaves_destinations)?;
     let count = change(cx, &key, |series| {
         Ok(series.delete(from, to, &mut compacted).map(|count| (count, count > 0))?)
     })?;
     let count = count.ok_or_else(CommandError::no_series)?;
-    links::compact(cx, &key, compacted);
+    if !leaves_destinations && !compacted.is_empty() {
+        links::compact(cx, &key, compacted);
+        log(cx, args.iter(), true);
+    }
     cx.changed(key, Event::TS_DEL, count);
     reply.integer(count as i64);
     Ok(())

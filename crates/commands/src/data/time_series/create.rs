@@ -26,6 +26,7 @@ pub(super) struct Named<'a> {
     /// Names and values.
     labels: Option<Vec<&'a [u8]>>,
     pub on_duplicate: Option<Policy>,
+    pub leaves_destinations: bool,
     /// The argument of TIMESTAMP.
     pub time: Option<&'a [u8]>,
 }
@@ -60,6 +61,7 @@ impl<'a> Named<'a> {
                     named.ignored =
                         Some(limits.filter(|(_, value)| *value >= 0.0).ok_or_else(|| unparsed("IGNORE"))?);
                 }
+                () if !is_in_labels && says(super::links::NO_COMPACTION) => named.leaves_destinations = true,
                 () if says("TIMESTAMP") => named.time = Some(words.next().ok_or(CommandError::Syntax)?),
                 () if !is_in_labels && says("LABELS") => named.labels = Some(Vec::new()),
                 () => {

@@ -16,6 +16,9 @@ use keyspace::{Key, View};
 use resp::{Args, Reply};
 use timeseries::{Aggregator, Buckets, Change, Compacted, Options, Rule, Sample, Series};
 
+/// The option of a command on a source that leaves the destinations as they are.
+pub(super) const NO_COMPACTION: &str = "NOCOMPACT";
+
 fn name_ends(series: Option<&Series>, each: &mut dyn FnMut(&[u8])) {
     let Some(series) = series else { return };
     series.rules().iter().map(|rule| &rule.destination[..]).chain(series.source()).for_each(each);
@@ -82,7 +85,7 @@ pub(super) fn check_destinations(cx: &Exec, key: &Key, compacts: impl Fn(&Series
     rules.iter().try_for_each(|rule| check_destination(cx, key, &rule.destination))
 }
 
-/// Makes the changes that the rules of a series demand.
+/// Makes the changes that the rules of a series demand, and logs them.
 #[inline]
 pub(super) fn compact(cx: &mut Exec, key: &Key, compacted: Vec<Compacted>) {
     for Compacted(rule, demand) in compacted {
@@ -92,13 +95,19 @@ pub(super) fn compact(cx: &mut Exec, key: &Key, compacted: Vec<Compacted>) {
             let has_changed = series.source() == Some(key.bytes) && series.follow(demand);
             Ok((has_changed, has_changed))
         });
-        if changed == Ok(Some(true)) {
-            cx.changed(
-                destination,
-                if matches!(demand, Change::Put(_)) { Event::TS_ADD_DEST } else { Event::TS_DEL },
-                1,
-            );
+        if changed != Ok(Some(true)) {
+            continue;
         }
+        let (command, event, arguments) = match demand {
+            Change::Put(Sample { time, value }) => {
+                (b"TS.ADD", Event::TS_ADD_DEST, format!("{time} {value:?} ON_DUPLICATE last"))
+            }
+            Change::Remove(from, to) => (b"TS.DEL", Event::TS_DEL, format!("{from} {to}")),
+        };
+        cx.log(&Vec::from_iter(
+            [command, &name[..]].into_iter().chain(arguments.split(' ').map(str::as_bytes)),
+        ));
+        cx.changed(destination, event, 1);
     }
 }
 

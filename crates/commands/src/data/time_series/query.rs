@@ -6,7 +6,7 @@ use super::{request, Outcome};
 use crate::error::CommandError;
 use crate::framework::rights::Call;
 use crate::framework::table::EveryCore;
-use crate::framework::{Exec, Gathered, Table, Visit};
+use crate::framework::{Exec, Gathered, Visit};
 use crate::state::search::part::{read_order, write_reply};
 use crate::state::search::series::{Answer, Reader, Round};
 use crate::state::search::{has_all_slots, Query, Step, Task, Told};
@@ -50,8 +50,8 @@ fn plan(
     is_alone: bool,
     now_ms: u64,
 ) -> Outcome<Query> {
-    let (command, _) = Table::standard().find(args).expect("it is running");
-    let reader = Reader { config: Arc::clone(config), user: session.user, command: command.into() };
+    let reader =
+        Reader { config: Arc::clone(config), user: session.user, command: session.last_command.into() };
     let answer = Answer::new(request::selection(args, session.db)?, reader, session.protocol, is_alone);
     Ok(Query::of_series(answer.task(), Some(answer), deadline(config.search_timeout(), now_ms)))
 }
@@ -68,7 +68,8 @@ pub(super) fn of_node(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
     cx.facts.routing.as_ref().ok_or_else(CommandError::not_a_cluster)?;
     let order = read_order(args).ok_or_else(CommandError::unknown_order)?;
     let db = u16::try_from(order.fingerprint).map_err(|_| CommandError::unknown_order())?;
-    let call = Call::new(Table::standard().find(args).expect("it is running"), args, cx.session, cx.config);
+    let row = super::TABLE.iter().find(|row| row.name == "ts._part").expect("the table has it");
+    let call = Call::new((cx.session.last_command, row), args, cx.session, cx.config);
     let user = cx.config.users().get(cx.session.user);
     if user.is_some_and(|user| !user.reads_all_keys_in(&call) || !user.has_database(db.into())) {
         return Err(CommandError::series_not_permitted());

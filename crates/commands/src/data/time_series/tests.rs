@@ -1,19 +1,6 @@
 //! The replies follow Redis's documentation and the tests of its clients.
 
-use crate::testing::TestNode;
-
-/// Checks lines of the form `command -> reply`. A reply that ends with `..` is only a beginning.
-#[track_caller]
-fn check(node: &mut TestNode, lines: &str) {
-    for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
-        let (command, expected) = line.split_once(" -> ").expect("a command and its reply");
-        let reply = node.run(command);
-        match expected.strip_suffix("..") {
-            Some(beginning) => assert!(reply.starts_with(beginning), "{command}: {reply}"),
-            None => assert_eq!(reply, expected, "{command}"),
-        }
-    }
-}
+use crate::testing::{check, TestNode};
 
 #[test]
 fn duplicates_follow_their_policy_and_old_samples_are_refused() {
@@ -72,6 +59,18 @@ fn the_log_has_what_the_clock_and_the_configuration_have_decided() {
     node.check_log("TS.MADD k * 2 none 1 1", &format!("TS.ADD k {now} 2 ON_DUPLICATE max"));
     node.check_log("TS.INCRBY k 0.1", &format!("TS.INCRBY k 0.1 TIMESTAMP {now}"));
     node.check_log("TS.DEL k 0 1", "");
+    let (bucket, later) = (now - now % 1000, now + 1000);
+    let closed = format!("TS.ADD k_SUM_1000 {bucket} 2.1 ON_DUPLICATE last ; TS.ADD k {later} 5 NOCOMPACT");
+    node.check_log(&format!("TS.ADD k {later} 5"), &closed);
+    node.check_log(
+        &format!("TS.DEL k {now} {now}"),
+        &format!("TS.DEL k_SUM_1000 {bucket} {bucket} ; TS.DEL k {now} {now} NOCOMPACT"),
+    );
+    node.check_log(
+        &format!("TS.ADD k {now} 5 NOCOMPACT"),
+        &format!("TS.ADD k {now} 5 ON_DUPLICATE max NOCOMPACT"),
+    );
+    node.check("TS.GET k_SUM_1000", "*0");
     assert!(config::series::AGGREGATORS
         .iter()
         .all(|name| timeseries::Aggregator::named(name.as_bytes()).is_some()));
