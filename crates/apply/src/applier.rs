@@ -113,6 +113,8 @@ pub struct Applier {
     renames: Arc<Renames>,
     /// Whether clients may read meanwhile. If not, nobody can see half of a transaction, and more of them run side by side.
     has_readers: bool,
+    /// Whether the stream has had a command with further keys. Until then, no errand is searched for one.
+    has_further: bool,
     /// The slots of an import.
     imported: Option<Arc<SlotSet>>,
     /// The server that has written the stream. That of an import is Valkey, unless it says otherwise.
@@ -167,6 +169,7 @@ impl Applier {
             rules,
             renames: Arc::default(),
             has_readers: true,
+            has_further: false,
             imported: None,
             product: Product::Ringslot,
             deletions: Deletions::default(),
@@ -565,6 +568,7 @@ impl Applier {
         if self.product.keeps_emptied_documents() && self.has_readers {
             self.deletions.note(row.name, self.offset);
         }
+        self.has_further |= row.further.is_some();
         let place = match &self.imported {
             Some(slots) => self.place_in_import(slots, row, args),
             None if row.name == "echo" && commands::hand_over::is_note(args.get(1)) => Some(Place::After),
@@ -631,12 +635,14 @@ impl Applier {
 
     /// Ends the window, and plans its errands.
     fn close_window(&mut self) {
-        let Applier { window, schedule, next_ticket, rules, .. } = self;
+        let Applier { window, schedule, next_ticket, rules, has_further, .. } = self;
         let (alone, is_import, product) = (window.is_alone(), self.imported.is_some(), self.product);
         let mut plan = |schedule: &mut Schedule, core, lane| {
             let Lane { commands, offsets, first_db: db, has_transactions, .. } = lane;
             *next_ticket += 1;
             let (ticket, stops_at_error) = (*next_ticket, !rules.skips);
+            // An atomic errand locks the slots that it names, and cannot ask for further keys in its middle.
+            let alone = alone || has_transactions && *has_further && needs_further_keys(&commands);
             // Nothing comes between the commands of an errand that has all keys, or of one on a node with one core.
             let atomic = has_transactions && !alone && rules.cores > 1;
             let errand = Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import, product };
@@ -649,4 +655,9 @@ impl Applier {
         schedule.end_window(self.window_end);
         self.window_bytes = 0;
     }
+}
+
+fn needs_further_keys(commands: &OwnedBatch) -> bool {
+    let mut rows = (0..commands.len()).filter_map(|at| Table::standard().find(commands.args(at)));
+    rows.any(|(_, row)| row.further.is_some())
 }

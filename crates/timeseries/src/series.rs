@@ -168,8 +168,11 @@ impl Series {
         self.measure();
     }
 
-    /// Sets the key under which the series is stored.
+    /// Sets the key under which the series is stored. Rules name their keys, so under another key it has none.
     pub fn set_name(&mut self, name: &[u8]) {
+        if *self.name != *name {
+            self.links = None;
+        }
         self.name = name.into();
         self.measure();
     }

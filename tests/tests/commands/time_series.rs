@@ -68,6 +68,50 @@ fn labels_follow_every_change_of_a_key() {
     }
 }
 
+/// A command that runs with borrowed slots has not all keys, even while another command has closed its core.
+#[test]
+fn clients_that_close_buckets_side_by_side_lose_none() {
+    const ROUNDS: usize = 150;
+    let server = on_all_cores().start();
+    make_pairs(&mut server.client());
+    std::thread::scope(|scope| {
+        for pair in 0..PAIRS / 2 {
+            let mut client = server.client();
+            scope.spawn(move || {
+                let other = PAIRS - 1 - pair;
+                for time in (0..=ROUNDS).map(|round| 10 * round) {
+                    let line = format!("TS.MADD raw:{pair} {time} 1 raw:{other} {time} 1");
+                    check(&mut client, &line, &format!("[{time} {time}]"));
+                }
+            });
+        }
+    });
+    let mut client = server.client();
+    for pair in 0..PAIRS {
+        assert_eq!(
+            call(&mut client, &format!("TS.RANGE sum:{pair} - +")).items().len(),
+            ROUNDS,
+            "pair {pair}"
+        );
+    }
+}
+
+#[test]
+fn a_replica_applies_compactions_while_its_cores_park_and_wake() {
+    let primary = Setup::subject(1).with("repl-diskless-sync-delay", "0").start();
+    let replica = Setup::subject(4).with("min-active-cores", "1").with("random-active-cores", "yes").start();
+    let (mut client, mut copy) = (primary.client(), replica.client());
+    make_pairs(&mut client);
+    follow(&mut copy, primary.port());
+    wait_in_sync(&mut client, &mut copy);
+    for time in 0..1000 {
+        let adds = (0..=time % PAIRS).map(|pair| args(&format!("TS.ADD raw:{pair} {} 1", 3 * time)));
+        client.pipeline(&Vec::from_iter([args("MULTI")].into_iter().chain(adds).chain([args("EXEC")])));
+    }
+    wait_in_sync(&mut client, &mut copy);
+    assert_eq!(call(&mut copy, "DEBUG DIGEST"), call(&mut client, "DEBUG DIGEST"));
+}
+
 #[test]
 fn a_closed_bucket_is_there_for_the_next_command_in_every_way_to_send_it() {
     let primary = on_all_cores().with("appendonly", "yes").start();

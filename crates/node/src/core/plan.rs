@@ -91,6 +91,8 @@ pub struct Planner<'a> {
     pub busy: &'a Busy,
     /// All slots of the command are locked for it and here.
     pub all_held: bool,
+    /// So are all other keys of the node.
+    pub has_all_keys: bool,
     /// A slot that is locked for this command.
     pub claimed: Option<Slot>,
     /// Whether slices are about to move. A script could keep the core for long, so none begins.
@@ -176,7 +178,7 @@ impl Planner<'_> {
 
     /// The plan for a command whose values may name further keys (`commands::further`).
     fn with_further_keys(&self, db: u16, row: &Command, args: Args<'_>) -> Plan {
-        if self.all_held && self.locks.exclusive() {
+        if self.has_all_keys {
             return Plan::Run;
         }
         let further = self.engine.further_keys(db, row, args);

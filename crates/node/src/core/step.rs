@@ -106,20 +106,12 @@ impl Core {
 
     /// Plans a command for which nothing is locked, and changes nothing.
     pub(crate) fn look_closely(&self, session: &Session, args: Args<'_>, found: &Found) -> Plan {
-        self.plan_with(session, args, found, false)
+        plan_with(&self.planner(false), session, args, found)
     }
 
-    /// Plans a command for which all its slots are locked.
-    pub(crate) fn plan_locked(&self, session: &Session, args: Args<'_>, found: &Found) -> Plan {
-        self.plan_with(session, args, found, true)
-    }
-
-    fn plan_with(&self, session: &Session, args: Args<'_>, found: &Found, all_held: bool) -> Plan {
-        match found.row {
-            None if is_http(args.get(0)) => Plan::HangUp,
-            None => Plan::Refuse(table().why_not(args)),
-            Some(row) => self.planner(all_held).plan(row, session, args, found.slot()),
-        }
+    /// Plans a command for which all keys of the node are here.
+    pub(crate) fn plan_with_all_keys(&self, session: &Session, args: Args<'_>, found: &Found) -> Plan {
+        plan_with(&Planner { has_all_keys: true, ..self.planner(true) }, session, args, found)
     }
 
     pub(crate) fn planner(&self, all_held: bool) -> Planner<'_> {
@@ -130,6 +122,7 @@ impl Core {
             locks,
             busy,
             all_held,
+            has_all_keys: false,
             claimed: self.blocked.served_slot(),
             slices_move: self.parking.is_changing(),
         }
@@ -169,7 +162,8 @@ impl Core {
         let found = self.engine.find(args);
         let plan = match holding {
             Holding::Nothing => self.plan(session, args, &found, self.is_calm()),
-            Holding::Slots(_) | Holding::AllKeys => self.plan_locked(session, args, &found),
+            Holding::Slots(_) => plan_with(&self.planner(true), session, args, &found),
+            Holding::AllKeys => self.plan_with_all_keys(session, args, &found),
         };
         let is_of_origin = found.row.is_some_and(|(_, row)| matches!(row.run, Run::Origin(_)));
         let plan = match plan {
@@ -371,6 +365,14 @@ impl Core {
         self.pass_on(session.id);
         after_command(session, reply, mark, mode, row);
         batch.pass_command();
+    }
+}
+
+fn plan_with(planner: &Planner<'_>, session: &Session, args: Args<'_>, found: &Found) -> Plan {
+    match found.row {
+        None if is_http(args.get(0)) => Plan::HangUp,
+        None => Plan::Refuse(table().why_not(args)),
+        Some(row) => planner.plan(row, session, args, found.slot()),
     }
 }
 

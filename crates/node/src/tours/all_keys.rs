@@ -194,7 +194,7 @@ impl Core {
             // Since the script was planned, writes may have been held, or the node may have lost its role.
             batch.session.in_exec = false;
             let args = batch.commands.args(batch.next);
-            match self.plan_locked(&batch.session, args, &self.engine.find(args)) {
+            match self.plan_with_all_keys(&batch.session, args, &self.engine.find(args)) {
                 Plan::Run if self.has_prepared_all_keys(&batch) => batch.session.in_exec = true,
                 plan => return self.may_not_begin(batch, plan),
             }
@@ -206,7 +206,7 @@ impl Core {
             return self.departures.push_back(batch);
         }
         let args = batch.commands.args(batch.next);
-        match self.plan_locked(&batch.session, args, &self.engine.find(args)) {
+        match self.plan_with_all_keys(&batch.session, args, &self.engine.find(args)) {
             Plan::Detour(Detour::Home) if self.has_prepared_all_keys(&batch) => {
                 self.engine.log.begin_transaction();
                 self.unroll(batch, true)

@@ -57,9 +57,11 @@ pub(crate) fn rename(value: &mut OwnedValue, key: &[u8]) {
 /// Refuses to rename or move a series that a rule names, which would end the compaction in silence.
 pub(crate) fn check_name_may_change(entry: Entry<'_>) -> Outcome {
     match series_of(entry) {
-        Some(series) if series.source().is_some() || !series.rules().is_empty() => Err(
-            CommandError::of_series("the key has a compaction rule; delete that first, with TS.DELETERULE"),
-        ),
+        Some(series) if series.source().is_some() || !series.rules().is_empty() => {
+            Err(CommandError::of_series(
+                "the key has or had a compaction rule; TS.DELETERULE key key removes all of them",
+            ))
+        }
         _ => Ok(()),
     }
 }

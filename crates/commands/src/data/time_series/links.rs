@@ -68,7 +68,7 @@ fn check_destination(cx: &Exec, source: &Key, destination: &[u8]) -> Outcome {
     };
     if destination.place.slot != source.place.slot && !may_cross() {
         return Err(CommandError::of_series(
-            "the keys of a compaction rule need the same hash tag in a cluster",
+            "the keys of a compaction rule need the same hash tag in a cluster; TS.DELETERULE key key removes the rules of a key",
         ));
     }
     match routing.is_moving(destination.place.slot) && cx.keys.peek(&destination).is_none() {
@@ -117,7 +117,13 @@ fn link(cx: &mut Exec, source: Key, destination: Key, rules: Vec<Rule>) {
         (source, None, rules, Event::TS_CREATERULE_SRC),
         (destination, Some(source.bytes.into()), Vec::new(), Event::TS_CREATERULE_DEST),
     ] {
-        change(cx, &key, |series| Ok((series.set_links(name, rules), true))).expect("it is a series");
+        let set = |series: &mut Series| {
+            // A file of Redis may have the name that the series had before a RENAME.
+            series.set_name(key.bytes);
+            series.set_links(name, rules);
+            Ok(((), true))
+        };
+        change(cx, &key, set).expect("it is a series");
         cx.changed(key, event, 1);
     }
 }
@@ -164,11 +170,14 @@ pub(super) fn createrule(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
 }
 
 /// TS.DELETERULE sourceKey destKey. It also removes what one key has left of a rule whose other key is gone.
+///
+/// With the same key twice, it removes that key from all rules. The other ends may be on other shards, and are not needed.
 pub(super) fn deleterule(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (from, to) = (cx.key(args, 1), cx.key(args, 2));
+    let is_meant = |end: &[u8], named: Key| from.bytes == to.bytes || end == named.bytes;
     let of_source = change(cx, &from, |series| {
         let kept: Vec<Rule> =
-            series.rules().iter().filter(|rule| *rule.destination != *to.bytes).cloned().collect();
+            series.rules().iter().filter(|rule| !is_meant(&rule.destination, to)).cloned().collect();
         let has_rule = kept.len() < series.rules().len();
         if has_rule {
             series.set_links(series.source().map(Box::from), kept);
@@ -176,7 +185,7 @@ pub(super) fn deleterule(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
         Ok((has_rule, has_rule))
     });
     let of_destination = change(cx, &to, |series| {
-        let has_source = series.source() == Some(from.bytes);
+        let has_source = series.source().is_some_and(|source| is_meant(source, from));
         if has_source {
             series.set_links(None, series.rules().to_vec());
         }

@@ -115,9 +115,18 @@ fn a_rule_holds_while_both_keys_name_each_other() {
         TS.MADD a 1 1 a 2 3 a 11 7 a 13 1 -> *4 :1 :2 :11 :13
         TS.RANGE b - + LATEST -> *2 *2 :0 +4 *2 :10 +8
         TS.GET b -> *2 :0 +4
-        RENAME b d -> -ERR TSDB: the key has a compaction rule..
+        RENAME b d -> -ERR TSDB: the key has or had a compaction rule..
         COPY a copy -> :1
         TS.ADD copy 20 1 -> :20
+        RENAME copy e -> +OK
+        TS.CREATERULE e c AGGREGATION sum 10 -> +OK
+        TS.DELETERULE e e -> +OK
+        TS.DELETERULE e e -> -ERR TSDB: compaction rule does not exist
+        TS.ADD e 30 1 -> :30
+        TS.GET c -> *0
+        TS.DELETERULE c c -> +OK
+        RENAME c e -> +OK
+        RENAME e c -> +OK
         TS.GET b -> *2 :0 +4",
     );
     let events = |node: &mut TestNode, line| {
