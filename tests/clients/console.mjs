@@ -85,6 +85,12 @@ async function valuesStayText() {
     await sees(".value h2", name);
     await sees(".value .text", "xxx");
   }
+  for (const [time, value] of [[1000, 2], [2000, -1.5], [3000, 7]]) await nodes[0].call("TS.ADD", "{b}series", time, value);
+  await page.getByRole("textbox", { name: "Pattern" }).fill("{b}series");
+  await page.keyboard.press("Enter");
+  await choose("{b}series");
+  await sees('.value figure[aria-label="Values from -1.5 to 7"]', "-1.5");
+  checkEqual((await page.locator(".value path.note").getAttribute("d")).split(" ").length, 3, "the points of the plot");
 }
 
 async function reshardingIsShown() {
