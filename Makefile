@@ -31,11 +31,14 @@ KUBERNETES := kubernetes:kubernetes-server=1.34 kubectl:kubernetes-client=1.34 e
 # For `make test-packages`: the release of Debian in its machines and its image, and the package of conda-forge with Compose.
 DEBIAN := bookworm
 COMPOSE := compose:docker-compose
+# For `make docs`: the builder of the site, and the checker of its links.
+MDBOOK := mdbook:mdbook=0.5.2
+LYCHEE := lychee:lychee=0.23
 CARGO_DENY := cargo-deny=0.19.0
 ACTIONLINT := actionlint=1.7.12
 CARGO_FUZZ := cargo-fuzz@0.13.2
 # The last release of Ringslot, from which users upgrade.
-RELEASED := ed280654bcbaa5e4494a59d5e10fc918a46e98f0
+RELEASED := 3986c9edab1b6a357b14eb952f668b9f693e2750
 
 # The local cluster: primaries, replicas of each, the first port, data cores of each node, the nodes' directory.
 # With PLAIN_PORT, it is one primary with two replicas, which have plain ports from that one on.
@@ -135,6 +138,7 @@ PYTHON := $(abspath target/python)
 SEARCH_PYTHON := $(abspath target/python-search)
 LINTERS := $(abspath target/linters)
 NODE := $(abspath target/node)
+SITE := $(abspath target/site)
 ROOTS := $(abspath target/packages)
 FUZZ_TARGETS := $(notdir $(basename $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 EXAMPLES := $(filter-out connection,$(sort $(notdir $(basename $(wildcard examples/python/*.py)))))
@@ -209,6 +213,14 @@ pgo: compiler ## Build the server with profile-guided optimisation: target/pgo/r
 	@scripts/install/apt.sh redis-benchmark:redis-tools
 	deploy/pgo.sh
 
+.PHONY: docs
+docs: ## Build the manual as a site with search: target/site/book/index.html
+	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(MDBOOK)
+	folder="$$(scripts/install/interpreter.sh "$(RINGSLOT_PEERS)" $(PINNED_PYTHON) python3:python3)"
+	"$$folder/python3" scripts/gather_site.py "$(SITE)"
+	"$(RINGSLOT_PEERS)/mdbook/bin/mdbook" build "$(SITE)"
+	echo "==> open $(SITE)/book/index.html"
+
 # These targets test the server that `test-build` has built, unless RINGSLOT_BIN names another.
 check test test-random test-programs test-epoll test-compressed test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
 
@@ -236,7 +248,7 @@ test-long: compiler $(if $(ONLY),,model) ## Run the seeds of the simulator, its 
 	@scripts/run-tests.sh -p ringslot-sim -p ringslot-config --tests -- $(ONLY)
 
 .PHONY: test-all
-test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,test-epoll test-compressed $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
+test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,test-epoll test-compressed test-site $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
 test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded))
 test-all: ## Add test-long, and the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)
@@ -267,6 +279,13 @@ test-epoll: reference python node namespaces test-build ## Run the suites of cli
 test-compressed: reference test-build ## Run the tests of commands and the comparisons with Redis while every value is compressed [ENGINE]
 	@export RINGSLOT_TEST_COMPRESSED=yes
 	scripts/run-tests.sh --workspace --exclude ringslot-sim --tests -- --include-ignored $(ELSEWHERE) --skip peers:: $(COMPRESSED_TESTS)
+
+# The page for a missing file has links from the root of a server.
+.PHONY: test-site
+test-site: docs node browser ## Check the links of the site of `make docs`, and ask its search everyday questions
+	@scripts/install/peers.sh "$(RINGSLOT_PEERS)" $(LYCHEE)
+	"$(RINGSLOT_PEERS)/lychee/bin/lychee" --offline --include-fragments --no-progress --exclude-path 404.html "$(SITE)/book/**/*.html"
+	CHROMIUM="$$(command -v chromium)" node tests/clients/site.mjs "$(SITE)/book"
 
 .PHONY: test-peers
 test-peers: reference peers python node browser namespaces test-build ## Run only the tests with Valkey, newer versions of Redis, and helm

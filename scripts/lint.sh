@@ -19,7 +19,7 @@ cargo clippy --workspace --all-targets --features ringslot-fuzz/targets -- -D wa
 "$linters/bin/ruff" check --no-cache
 # The types of redis-py are in the environment that runs the examples.
 mypy=("$linters/bin/mypy" --cache-dir="$linters/mypy" --python-executable="$python" --disallow-untyped-defs)
-"${mypy[@]}" examples/python tests/deploy tests/kubernetes
+"${mypy[@]}" examples/python scripts tests/deploy tests/kubernetes
 # This folder has a run.py of its own.
 MYPYPATH=tests/deploy "${mypy[@]}" tests/kernels
 # Celery comes without types.
