@@ -30,16 +30,16 @@ pub enum Found {
     #[error("a comment that is too long")]
     Comment,
     /// The line or the body of a frame does not fit its checksum.
-    #[error("a frame with a wrong checksum")]
+    #[error("a block of commands with a wrong checksum")]
     Frame,
     /// The checksum of a frame is right, but the body is not made of whole units. No server of ours writes that.
-    #[error("a frame that does not hold whole commands")]
+    #[error("a block that does not hold whole commands")]
     Body,
     /// The line with a replication id does not fit its checksum.
     #[error("a replication id with a wrong checksum")]
     Id,
     /// A newer server has written the frame or the line.
-    #[error("a frame of version {0}, which this server does not know")]
+    #[error("a block of commands of version {0}, which this server does not know")]
     Version(char),
     /// The RDB file at the start is damaged.
     #[error("a damaged RDB file: {0}")]

@@ -66,7 +66,7 @@ pub enum TornTail {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Data is damaged that had been safe, or in a way that no crash explains.
-    #[error("Bad file format: at offset {at} there is {found}. {after} bytes follow, {valid_after} of them in valid frames")]
+    #[error("Bad file format: at offset {at} there is {found}. {after} bytes follow, {valid_after} of them with valid checksums")]
     Hole {
         /// Where the damage begins.
         at: u64,

@@ -88,7 +88,7 @@ fn damage_in_a_file_of_redis_is_no_torn_tail() {
     let refusal = survey.usable_length(TornTail::Cut).unwrap_err();
     let expected = format!(
         "Bad file format: at offset {at} there is byte 0x00 instead of a command. \
-        {} bytes follow, 0 of them in valid frames",
+        {} bytes follow, 0 of them with valid checksums",
         file.len() - at
     );
     assert_eq!(refusal.to_string(), expected);

@@ -164,7 +164,7 @@ fn stalls(text: &mut Text, report: &Report) {
 }
 
 fn identity(text: &mut Text, report: &Report) {
-    text.family("redis_instance_info", Kind::Gauge, "Facts of the node, as labels.")
+    text.family("redis_instance_info", Kind::Gauge, "Information about the node, as labels.")
         .add(&fields_as_labels(report, OF_INSTANCE), 1.0);
     let build = [("version", report.get("ringslot_version")), ("io_engine", report.get("multiplexing_api"))];
     text.family("ringslot_build_info", Kind::Gauge, "The version and the I/O engine, as labels.")

@@ -13,19 +13,19 @@ pub enum Corrupt {
     #[error("the checksum is wrong")]
     Checksum,
     /// The bytes end inside a frame.
-    #[error("the bytes end inside a frame")]
+    #[error("the bytes end inside a block")]
     Truncated,
     /// A frame has other contents than its head says, or than its place in the file allows.
-    #[error("a frame is broken")]
+    #[error("a block is broken")]
     Frame,
     /// The columns of a frame end inside a key or value, or begin with something else.
-    #[error("the columns of a frame contradict each other")]
+    #[error("the parts of a block contradict each other")]
     Columns,
     /// A key does not lie in the slot that its frame says.
     #[error("a key lies in another slot")]
     Slot,
     /// The end of the file tells other numbers of frames and keys than were read.
-    #[error("frames or keys are missing")]
+    #[error("blocks or keys are missing")]
     Missing,
     /// A value is wrong.
     #[error("{0}")]

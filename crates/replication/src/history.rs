@@ -77,13 +77,13 @@ impl fmt::Debug for ReplicationId {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FullSyncNeeded {
     /// The replica asks for all data.
-    #[error("it asks for all data")]
+    #[error("it asks for one")]
     Asked,
     /// The replica follows another history.
-    #[error("it follows the history '{0}', which is none of ours")]
+    #[error("it has the replication ID '{0}', which is not one of this node's")]
     OtherHistory(String),
     /// The replica has followed our former history further than we have.
-    #[error("it asks for offset {asked} of our former history, which we share up to {shared}")]
+    #[error("it asks for offset {asked} of the former replication ID, which is valid up to {shared}")]
     Parted {
         /// The first byte that the replica wants.
         asked: i64,

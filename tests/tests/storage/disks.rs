@@ -466,7 +466,7 @@ fn a_rewrite_makes_the_directory_of_the_journal_again() {
     client.call(&["SET", "first", "1"]).ok();
     fs::remove_dir_all(server.dir().join("appendonlydir")).expect("our own directory");
     client.call(&["BGREWRITEAOF"]);
-    let log = server.await_log("The journal can be written again");
+    let log = server.await_log("The AOF can be written again");
     assert!(log.contains("No such file or directory"), "{log}");
     await_writes(&mut client);
     let server = server.stop().start_again();

@@ -65,14 +65,14 @@ impl SickPrimary {
         let unasked = cx.replicas().filter(is_able).filter(|(key, _)| !search.rotation.asked().contains(key));
         match best_copy::best_for_hand_over(unasked) {
             None if search.rotation.asked().is_empty() => {
-                search.log_obstacle(cx, "no sound replica follows it")
+                search.log_obstacle(cx, "no healthy replica follows it")
             }
             None => {
                 search.log_obstacle(cx, "no replica has caught up and won the election");
                 search.pause = (2 * search.pause).clamp(PAUSES.0, PAUSES.1);
                 search.rotation.end_round(cx.ticks + search.pause);
             }
-            Some(_) if !has_majority(cx, true) => search.log_obstacle(cx, "too few sound voters answer"),
+            Some(_) if !has_majority(cx, true) => search.log_obstacle(cx, "too few healthy voters answer"),
             Some(replica) => {
                 if has_majority(cx, false) || search.can_vote(cx) {
                     search.ask(cx, replica, sync.is_on() && search.pause > 0);

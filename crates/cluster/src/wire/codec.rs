@@ -288,7 +288,7 @@ pub enum Extension {
 pub enum DecodeError {
     /// The frame is shorter than its header, or `totlen` is not its length. The packet reader lets no such frame
     /// through.
-    #[error("frame of {0} bytes holds no message")]
+    #[error("a packet of {0} bytes holds no message")]
     Frame(usize),
     /// The message has another version of the protocol.
     #[error("version {0} of the protocol is not understood")]

@@ -48,7 +48,7 @@ pub struct TaskPanic(
 
 /// The thread of an executor, or the backend on it, could not be set up.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot start executor {name}: {error}")]
+#[error("cannot start the thread {name}: {error}")]
 pub struct ExecutorError {
     name: String,
     error: io::Error,

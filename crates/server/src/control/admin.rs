@@ -505,7 +505,7 @@ impl Admin {
         if next.appendonly() && (!self.config.appendonly() || next.dir() != self.config.dir()) {
             let config = next.clone();
             if let Err(error) = cx.spawn_io(move || check_directory(&config)).await {
-                tracing::error!("CONFIG SET: the journal cannot begin in its directory: {error}");
+                tracing::error!("CONFIG SET: the AOF cannot be created in its directory: {error}");
                 return Err(failed("appendonly", "Unable to turn on AOF. Check server logs.".into()));
             }
         }

@@ -179,8 +179,9 @@ fn save_at_start(
     parts: &Parts,
 ) -> Result<VecDeque<Output>, Box<dyn Error>> {
     let mut later = VecDeque::new();
-    let tell_hub =
-        |request| parts.hub.try_push(ToHub::Cluster(request)).map_err(|_| "the replication hub is not there");
+    let tell_hub = |request| {
+        parts.hub.try_push(ToHub::Cluster(request)).map_err(|_| "the thread for replication does not run")
+    };
     let version = cluster.routing_version();
     if parts.loads {
         cluster.await_keys();

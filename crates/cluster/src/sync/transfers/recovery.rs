@@ -127,7 +127,8 @@ impl SyncCommit {
                     "this shard's copy is kept".to_owned()
                 }
             };
-            let text = format!("Sync commit: ending a hand-over with shard {shard} (user request): {how}.");
+            let text =
+                format!("Sync commit: ending a slot migration with shard {shard} (user request): {how}.");
             cx.log(LogLevel::Warning, text);
         }
         !deals.is_empty()

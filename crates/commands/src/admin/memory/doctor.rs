@@ -41,14 +41,14 @@ fn findings(figures: &Figures, clients: u64, replicas: u64) -> Vec<String> {
     if above(figures.fragmentation(), 1.4) {
         found.push(format!(
             "Free pages: the process has {:.1} times the memory that it needs, because keys were deleted. The pages serve \
-             new keys. The cores move keys together and give pages back in the background; MEMORY PURGE gives back those \
+             new keys. Defragmentation gives pages back in the background; MEMORY PURGE gives back those \
              that are empty.",
             figures.fragmentation().0
         ));
     }
     if above(figures.beside_keys(), 1.4) {
         found.push(format!(
-            "Memory beside keys: the process has {:.1} times the memory of its keys and clients. Replicas, the journal, \
+            "Memory beside keys: the process has {:.1} times the memory of its keys and clients. Replicas, the AOF, \
              scripts and snapshots need some of it: see `mem_*` and `used_memory_vm_total` in INFO memory, and MEMORY \
              MALLOC-STATS.",
             figures.beside_keys().0

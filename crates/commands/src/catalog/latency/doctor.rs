@@ -111,7 +111,7 @@ impl Advice {
             Advice::FreeMemoryEarly => "Memory had to be freed in a hurry: after `maxmemory` was lowered, or because \
                                         commands stored much at once. Lower it in steps, and store in smaller pieces."
                 .into(),
-            Advice::UseLocalDisk => "The disk is slow. Use a local SSD for the journal, and keep other programs that \
+            Advice::UseLocalDisk => "The disk is slow. Use a local SSD for the AOF, and keep other programs that \
                                      write much off it."
                 .into(),
             Advice::RelaxSync => "With `appendfsync always` each write waits for the disk. With `everysec` none does, and \

@@ -62,7 +62,7 @@ pub(super) const DOCS: &[Doc] = &[
     .args(&[string("username"), string("rule").optional().multiple()]),
     doc("acl|users", "6.0.0", "O(N), N: the users", "Lists the names of all users."),
     doc("acl|whoami", "6.0.0", "O(1)", "Tells the user of the connection."),
-    doc("bgrewriteaof", "1.0.0", "O(1)", "Rewrites the journal in the background."),
+    doc("bgrewriteaof", "1.0.0", "O(1)", "Rewrites the AOF in the background."),
     doc("bgsave", "1.0.0", "O(1)", "Writes a snapshot in the background.").args(&[one_of(
         "operation",
         &[token("schedule", "SCHEDULE").since("3.2.2"), token("cancel", "CANCEL").since("8.1.0")],
@@ -130,7 +130,7 @@ pub(super) const DOCS: &[Doc] = &[
     doc("config|set", "2.0.0", "O(N), N: the directives", "Changes directives while the server runs.")
         .args(&[block("data", &[string("parameter"), string("value")]).multiple()]),
     doc("dbsize", "1.0.0", "O(1)", "Counts the keys of the database."),
-    doc("debug", "1.0.0", "By subcommand.", "Groups commands for tests and inquiries.").system(),
+    doc("debug", "1.0.0", "By subcommand.", "Groups commands for tests and debugging.").system(),
     doc("failover", "6.2.0", "O(1)", "Hands over to a replica once it has everything.").args(&[
         block("target", &[string("host"), integer("port"), token("force", "FORCE").optional()])
             .token("TO")
@@ -159,7 +159,7 @@ pub(super) const DOCS: &[Doc] = &[
     ),
     doc("hotkeys|help", "9.2.0", "O(1)", "Lists the subcommands."),
     doc("hotkeys|reset", "9.2.0", "O(1)", "Forgets all accesses."),
-    doc("info", "1.0.0", "O(1)", "Tells facts and counters of the server.")
+    doc("info", "1.0.0", "O(1)", "Tells the server's state and counters.")
         .args(&[string("section").optional().multiple()]),
     doc("lastsave", "1.0.0", "O(1)", "Tells when the last snapshot was written."),
     doc("latency", "2.8.13", "Depends on the subcommand.", "Tells how long commands and other work take."),

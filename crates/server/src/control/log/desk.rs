@@ -223,11 +223,15 @@ impl Desk {
         if mono_us().saturating_sub(since_us) > STALLED_US {
             match self.reliefs[core].call_stand_in() {
                 Ok(true) => {
-                    tracing::debug!("A write to the AOF holds up core {core}: another thread takes its turns")
+                    tracing::debug!(
+                        "A write to the AOF holds up core {core}: another thread serves its clients"
+                    )
                 }
                 Ok(false) => {}
                 Err(error) => {
-                    tracing::warn!("Core {core} waits for the disk, and no thread can stand in: {error}")
+                    tracing::warn!(
+                        "Core {core} waits for the disk, and no other thread can serve its clients: {error}"
+                    )
                 }
             }
         }

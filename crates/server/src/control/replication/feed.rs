@@ -291,7 +291,7 @@ impl Replication {
             Err(why) => {
                 self.env.node.hub_counters.full_syncs.add(1);
                 self.env.node.hub_counters.refused_partial_syncs.add(u64::from(why != FullSyncNeeded::Asked));
-                tracing::info!("Replica {} gets all data: {why}", replica.name());
+                tracing::info!("Replica {} gets a full sync: {why}", replica.name());
             }
         }
         if down.replicas.is_empty() {

@@ -235,7 +235,7 @@ impl Replication {
         tracing::info!("MASTER <-> REPLICA sync: Master accepted a Partial Resynchronization.");
         if id != own {
             tracing::info!("Master replication ID changed to {id}");
-            self.disconnect_replicas("the history has another name");
+            self.disconnect_replicas("the replication ID has changed");
         }
         self.begin_stream();
         Ok(())

@@ -77,7 +77,7 @@ impl Replication {
         tracing::info!("REPLICAOF {}:{} enabled", primary.host, primary.port);
         if self.has_writers_beside_aof() {
             tracing::warn!(
-                "replica-read-only is no: what clients write to this replica is not in its journal, and is lost by a restart"
+                "replica-read-only is no: what clients write to this replica is not in its AOF, and is lost by a restart"
             );
         }
         self.tell_admin(Some((primary.host.clone(), primary.port))).await;
@@ -157,7 +157,7 @@ impl Replication {
         self.downstream.borrow_mut().timers.alone_since_ms = unix_ms();
         self.cores.applied(self.cores.tell()).await;
         // The replicas connect again, and so learn the new id.
-        self.disconnect_replicas("the history has another name");
+        self.disconnect_replicas("the replication ID has changed");
         self.tell_admin(None).await;
         self.storage.feed_commit_point();
         self.snapshots.consider();

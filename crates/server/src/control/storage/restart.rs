@@ -124,7 +124,7 @@ impl Storage {
         let length = stored.length;
         self.find_name(&stored)
             .await
-            .map_err(|error| format!("the name of its copy cannot be used: {error}"))?;
+            .map_err(|error| format!("the identifier of its data for sync commit cannot be used: {error}"))?;
         let result = self.load_stored(stored).await;
         match result {
             Ok(_) => self.note_name_loaded(),
@@ -138,9 +138,9 @@ impl Storage {
         let (facts, loaded) = match manifest {
             Some(manifest) => {
                 let mut loaded = self.loading.load_aof(manifest, KeysHere::None).await?;
-                self.check_name(loaded.facts.offset.unwrap_or(0), loaded.facts.is_repaired)
-                    .await
-                    .map_err(|error| format!("the name of its copy cannot be used: {error}"))?;
+                self.check_name(loaded.facts.offset.unwrap_or(0), loaded.facts.is_repaired).await.map_err(
+                    |error| format!("the identifier of its data for sync commit cannot be used: {error}"),
+                )?;
                 if loaded.facts.is_repaired && self.is_copy() {
                     // After a partial synchronisation, this copy would be a member that lacks writes.
                     loaded.facts.replication_id = Some(new_id().to_string());
@@ -155,7 +155,7 @@ impl Storage {
         if self.env.config().appendonly() {
             self.open_aof(loaded, &facts)
                 .await
-                .map_err(|error| format!("the journal cannot be written: {error}"))?;
+                .map_err(|error| format!("the AOF cannot be written: {error}"))?;
             // Redis has to be able to load the AOF. And a repair must not end the copy at each later start.
             if facts.is_native || facts.is_repaired && self.is_copy() {
                 self.want_rewrite();
@@ -233,7 +233,7 @@ impl Storage {
             }
             Loads::Journal => match find_manifest(&self.env.config()) {
                 Ok(Some(manifest)) => self.loading.load_aof(manifest, KeysHere::Go).await.map(drop),
-                Ok(None) => Err("there is no journal".to_owned()),
+                Ok(None) => Err("there is no AOF".to_owned()),
                 Err(error) => Err(error.to_string()),
             },
         };

@@ -152,7 +152,10 @@ impl Controller {
             Phase::Moving(_) if sample.now_us < self.due_us => {}
             Phase::Moving(trial) | Phase::Settling(trial) | Phase::Measuring(trial, ..) if !is_in_force => {
                 self.take_back(trial, sample);
-                return Some(Decision { reason: "the trial has not got its number of cores", load });
+                return Some(Decision {
+                    reason: "the number of active cores has not changed as planned",
+                    load,
+                });
             }
             _ if !is_in_force => self.rest_at(self.wanted, sample),
             Phase::Watching => return self.watch(load, sample, free),

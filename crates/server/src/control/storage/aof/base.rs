@@ -59,7 +59,7 @@ pub fn separate_from_dump(config: &Config, manifest: &Manifest) {
     match separated {
         Ok(()) => tracing::info!("{base} was a link to {dump}, and is a copy now"),
         Err(error) => tracing::warn!(
-            "{base} is a link to {dump}, and cannot be copied: {error}. Do not overwrite {dump} in place before the journal \
+            "{base} is a link to {dump}, and cannot be copied: {error}. Do not overwrite {dump} in place before the AOF \
              is rewritten."
         ),
     }
@@ -72,8 +72,8 @@ fn copy_or_link(dump: &Path, base: &Path) -> io::Result<()> {
         return Err(error);
     }
     tracing::warn!(
-        "There is no room for a copy of {}, so the journal begins with a hard link to it. Do not overwrite that file in \
-         place before the journal is rewritten.",
+        "There is no room for a copy of {}, so the AOF begins with a hard link to it. Do not overwrite that file in \
+         place before the AOF is rewritten.",
         dump.display()
     );
     Ok(())

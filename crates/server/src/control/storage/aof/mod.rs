@@ -67,7 +67,7 @@ pub fn errno(error: &io::Error) -> i32 {
 /// Logs the error because of which clients begin to be refused.
 pub fn log_fault(error: &io::Error) {
     tracing::error!(
-        "The journal cannot be written: {error}. Clients may not write until it can: free some space, or turn it \
+        "The AOF cannot be written: {error}. Clients may not write until it can: free some space, or turn it \
          off (CONFIG SET appendonly no)."
     );
 }

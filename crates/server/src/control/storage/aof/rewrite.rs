@@ -101,7 +101,7 @@ impl Storage {
 
     /// Gives up the rewrite that is under way. An AOF that was to end with it ends here.
     pub(super) fn fail_rewrite(&self, error: &io::Error) {
-        tracing::error!("The journal cannot be rewritten: {error}");
+        tracing::error!("The AOF cannot be rewritten: {error}");
         self.aside.handle_failure(error);
         self.snapshots.abort_for(Purpose::Rewrite);
         if self.aof.borrow().as_ref().is_some_and(|aof| aof.is_single) {

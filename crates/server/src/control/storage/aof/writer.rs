@@ -333,7 +333,7 @@ impl Storage {
             return Outcome::Changed;
         };
         if has_recovered {
-            tracing::warn!("The journal can be written again.");
+            tracing::warn!("The AOF can be written again.");
         }
         if self.aof.borrow_mut().take_if(|aof| is_single && aof.appender.is_complete()).is_some() {
             self.orders.borrow_mut().singles_failed = 0;
