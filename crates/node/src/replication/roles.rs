@@ -1,7 +1,7 @@
 //! The role of the node as a core sees it, and the gates that follow from it.
 //!
 //! ```text
-//!     Role(replica)  --> no lease is out, no tour inside --> writes refused --> seal --> RoleApplied { highest }
+//!     Role(replica)  --> no loan is out, no tour inside ---> writes refused --> seal --> RoleApplied { highest }
 //! ```
 //!
 //! 1. An answer tells the core's last log number. No client's write of this core has a higher one afterwards, so
