@@ -76,7 +76,7 @@ def three_shards_with_names_outlast_a_host(hosts: list[Host]) -> None:
 
 
 def the_recipe_for_one_address_works(hosts: list[Host]) -> None:
-    of_node = example("one-address", "conf", "plain-port").text
+    of_node = "".join(example("forming-a-cluster", "conf", text).text for text in ["cluster-shards 1", "plain-port"])
     of_balancer = example("one-address", "haproxy", "bind").text
     for host in hosts:
         host.reset()

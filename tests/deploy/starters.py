@@ -23,7 +23,7 @@ def hosts(count: int) -> list[Host]:
 
 
 def small_cluster() -> str:
-    return example("small-clusters", "conf", "cluster-join").text
+    return example("forming-a-cluster", "conf", "cluster-shards 1").text
 
 
 def any_lines(one: Example) -> None:
@@ -62,14 +62,14 @@ def witness(one: Example) -> None:
 
 
 def first_cluster(_: Example) -> None:
-    login, nodes = block("first-cluster", "password="), []
+    login, nodes = block("forming-a-cluster", "password=", secret="5e" * 32), []
     for host in hosts(3):
-        host.run(login + block("first-cluster", "cluster-announce-ip", address=host.address, cores="1"))
-        host.run(block("first-cluster", "enable --now"))
+        host.run(login + block("forming-a-cluster", "cluster-announce-ip", address=host.address, cores="1"))
+        host.run(block("forming-a-cluster", "enable --now"))
         nodes += [Node(host, file.read_text()) for file in host.root.glob("etc/ringslot/*.conf")]
     for node in nodes:
         node.await_reply("ping", "PONG")
-    host.run(login + block("first-cluster", "--cluster create"))
+    host.run(login + block("forming-a-cluster", "--cluster create"))
     assert len(nodes) == 6
     assert_is_a_cluster(nodes, 3)
 

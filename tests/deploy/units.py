@@ -8,8 +8,9 @@ from manual import block
 
 CONFIG = "/etc/ringslot/ringslot.conf"
 INSTALL = "apt-get install --yes /mnt/*.deb"
+BY_HAND = "forming-a-cluster"
 # The start of each shell on a machine of the cluster.
-SHELL = "export REDISCLI_AUTH=secret; cd /root; "
+SHELL = f"export REDISCLI_AUTH=secret; secret={'5e' * 32}; cd /root; "
 
 
 def configure(machine: Machine, lines: str) -> None:
@@ -104,8 +105,8 @@ def one_service(installation: Path) -> None:
 
 
 def assert_cluster_is_whole(machine: Machine) -> None:
-    machine.wait_for(SHELL + block("first-cluster", "grep cluster_state"), "cluster_state:ok", 6)
-    machine.wait_for(SHELL + block("first-cluster", "grep master_link_status"), "master_link_status:up", 3)
+    machine.wait_for(SHELL + block(BY_HAND, "grep cluster_state"), "cluster_state:ok", 6)
+    machine.wait_for(SHELL + block(BY_HAND, "grep master_link_status"), "master_link_status:up", 3)
 
 
 def first_cluster(installation: Path) -> None:
@@ -117,12 +118,12 @@ def first_cluster(installation: Path) -> None:
         second.run(INSTALL)
         third.run("cd /root; tar -xf /mnt/*.tar.gz --strip-components 1; install bin/ringslot /usr/local/bin")
         for machine in machines:
-            machine.run(block("first-cluster", "useradd"))
-            machine.run(SHELL + block("first-cluster", "cluster-announce-ip", address=machine.address, cores="1"))
-            machine.run(SHELL + block("first-cluster", "daemon-reload") + block("first-cluster", "enable --now"))
-        first.run(SHELL + block("first-cluster", "--cluster create"))
+            machine.run(block(BY_HAND, "useradd"))
+            machine.run(SHELL + block(BY_HAND, "cluster-announce-ip", address=machine.address, cores="1"))
+            machine.run(SHELL + block(BY_HAND, "daemon-reload") + block(BY_HAND, "enable --now"))
+        first.run(SHELL + block(BY_HAND, "--cluster create"))
         assert_cluster_is_whole(first)
-        assert first.run(SHELL + block("first-cluster", "set hello")).split() == ["OK", "world"]
+        assert first.run(SHELL + block(BY_HAND, "set hello")).split() == ["OK", "world"]
 
         for machine in [first, second]:
             machine.run(block("upgrading", "apt-get", package="'--reinstall /mnt/*.deb'"))
@@ -135,6 +136,6 @@ def first_cluster(installation: Path) -> None:
             assert_cluster_is_whole(first)
 
         first.run("systemctl stop ringslot@6379 ringslot@6380")
-        first.run(block("first-cluster", "--daemonize"))
+        first.run(block(BY_HAND, "--daemonize"))
         assert_cluster_is_whole(second)
         assert second.run(SHELL + "redis-cli -c -h 10.0.0.2 get hello") == "world"

@@ -1,5 +1,5 @@
-//! Runs the commands of the manual, as its pages have them: a first cluster, adding nodes, a backup, removing nodes and an
-//! upgrade, one after the other on the same cluster.
+//! Runs the commands of the manual, as its pages have them: the set-up by hand, adding nodes, a backup, removing nodes and
+//! an upgrade, one after the other on the same cluster.
 //!
 //! A comment above each block of commands names the block, or tells why it is not run. The test fails if a block has no
 //! such comment, and if a block with a name was never run.
@@ -30,6 +30,8 @@ use pages::Page;
 
 /// How many keys are written before the first change of the cluster.
 const KEYS: u64 = 100;
+/// The secret of the cluster bus.
+const SECRET: &str = "a-secret-of-at-least-32-characters";
 /// The share of the new primary. It gets sixteen slots, because 4,096 would take minutes without optimisation.
 const WEIGHT: &str = "0.003";
 /// After this time the page has the operator send CLUSTER FAILOVER again.
@@ -59,7 +61,7 @@ struct Cluster {
 #[test]
 #[ignore = "needs Redis: make test-all"]
 fn the_commands_of_the_pages_work() {
-    let pages = ["first-cluster", "scaling", "backup", "upgrading"].map(Page::read);
+    let pages = ["forming-a-cluster", "scaling", "backup", "upgrading"].map(Page::read);
     let [first, scaling, backup, upgrading] = &pages;
     let mut cluster = first_cluster(first);
     cluster.under_writes("adding", |cluster| add_machine(cluster, first, scaling));
@@ -97,6 +99,8 @@ fn first_cluster(page: &Page) -> Cluster {
     assert_each_primary_has_a_replica_elsewhere(&layout);
     let stranger = clients::call_without_password(cluster.address((1, 6379)), &["PING"]);
     assert!(stranger.text().starts_with("NOAUTH"), "{stranger:?}");
+    let secret = call(cluster.address((1, 6379)), &["CONFIG", "GET", "cluster-secret"]);
+    assert_eq!(secret.items()[1].text(), SECRET);
 
     let mut client = cluster.client();
     for number in 0..KEYS {
@@ -253,10 +257,10 @@ fn assert_each_primary_has_a_replica_elsewhere(layout: &Layout) {
 }
 
 impl Cluster {
-    /// Does the steps of the first cluster that are for each machine.
+    /// Does the steps of the set-up by hand that are for each machine.
     fn set_up_machine(&mut self, host: u8, page: &Page) {
         let mut machine = Machine::new(self.network);
-        machine.run(page.block("set the password").with("password", PASSWORD));
+        machine.run(page.block("set the password").with("password", PASSWORD).with("secret", SECRET));
         machine.run(page.block("configure").with("address", &format!("10.0.0.{host}")).with("cores", "1"));
         // Otherwise each full synchronisation and each backup would begin with five idle seconds.
         machine.add_directive("repl-diskless-sync-delay 0");
