@@ -1,7 +1,7 @@
 //! Time series where they need more than one key: labels and rules across cores and shards, and the values of Redis.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::join_halves;
+use ringslot_tests::nodes::{self, join_halves};
 use ringslot_tests::replicas::{follow, info, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::Setup;
@@ -215,6 +215,26 @@ fn a_query_has_the_series_of_all_shards() {
     call(&mut clients[0], "AUTH app any").ok();
     check(&mut clients[0], "TS.QUERYINDEX room=z", "[{b}2]");
     assert!(call(&mut clients[0], "TS.MGET FILTER room=x").text().starts_with("NOPERM"));
+}
+
+#[test]
+fn a_destination_that_moves_to_another_shard_has_all_buckets() {
+    let [first, second] =
+        [(); 2].map(|()| Setup::subject(2).cluster().with("cluster-allow-cross-slot", "yes").start());
+    nodes::own_all_slots(&first);
+    let (mut client, mut other) = (first.client(), second.client());
+    call(&mut client, &format!("CLUSTER MEET 127.0.0.1 {}", second.port())).ok();
+    wait::until_ok("the meeting", Duration::from_secs(60), || nodes::agree(&[&first, &second]));
+    make_pairs(&mut client);
+    let (slot, id) = (call(&mut client, "CLUSTER KEYSLOT sum:0").integer(), nodes::my_id(&mut other));
+    call(&mut client, "TS.ADD raw:0 0 1");
+    call(&mut client, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {id}")).ok();
+    let closed = (1..).take_while(|n| !call(&mut client, &format!("TS.ADD raw:0 {n}0 1")).is_error()).count();
+    assert_eq!(call(&mut other, "TS.RANGE sum:0 - +").items().len(), closed);
+    let line = format!("TS.ADD raw:0 {}0 1", closed + 1);
+    assert!(call(&mut client, &line).text().contains("same hash tag"));
+    call(&mut client, "TS.DELETERULE raw:0 raw:0").ok();
+    check(&mut client, &line, &format!("{}0", closed + 1));
 }
 
 #[test]

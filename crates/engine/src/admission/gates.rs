@@ -386,8 +386,15 @@ impl Engine {
         match row.run {
             Run::EveryCore(_) => has_data(row),
             Run::Slot(slot_of, _) => slot_of(args).is_some_and(|slot| slots.contains(slot)),
-            _ => row.reach.is_some() && self.settings.cross_slot,
+            _ => row.reach.is_some() && self.settings.cross_slot || self.may_name_other_slots(row),
         }
+    }
+
+    /// Whether the further keys of a command may be in any slot. That takes a node that has all slots.
+    pub(super) fn may_name_other_slots(&self, row: &Command) -> bool {
+        row.further.is_some()
+            && self.settings.cross_slot
+            && self.facts.routing.as_ref().is_some_and(|routing| routing.mine == SlotSet::full())
     }
 
     /// Checks that a command which writes or reads keys need not go to the primary of this standalone replica.

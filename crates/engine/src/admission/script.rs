@@ -139,7 +139,7 @@ impl Engine {
         };
         let is_meant = |slot: Slot| held.contains(slot) && Some(slot) != rights.named_slot;
         let _ = row.for_each_key(args, |at| reaches |= is_meant(slot::slot_of(args.get(at))));
-        reaches
+        reaches || self.may_name_other_slots(row)
     }
 
     /// Whether a command calls a script or a function which declares that it does not write.

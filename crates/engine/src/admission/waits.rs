@@ -132,6 +132,7 @@ impl Engine {
             Run::Keys(_) | Run::Script(_)
                 if self.holds_reads() || row.may_write() && !self.calls_reader(row, args) =>
             {
+                changes |= self.may_name_other_slots(row);
                 let _ = row.for_each_key(args, |at| changes |= held.contains(slot::slot_of(args.get(at))));
             }
             _ => {}
