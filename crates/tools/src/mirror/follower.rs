@@ -374,6 +374,9 @@ impl<'a> Follower<'a> {
     }
 
     fn mend(&mut self, compared: Vec<Compared>) -> Step {
+        if compared.iter().any(|one| matches!(&one.result, Ok((dump, Some(_))) if dump.value.is_none())) {
+            self.copier.prepare_deletions();
+        }
         for Compared { key, result } in compared {
             match result {
                 Ok((dump, Some(difference))) => {

@@ -76,6 +76,8 @@ struct OwnWrites {
     blind_surveys: u8,
     /// Whether there were more writes, and no slot move explains them.
     has_others: bool,
+    /// Whether there were more writes, and the next survey has to tell whose they are.
+    may_have_others: bool,
 }
 
 /// What this run expects to find in the key.
@@ -193,19 +195,36 @@ impl Marker {
         self.own.has_others && !self.replaces
     }
 
+    /// Returns whether deletions are forbidden, or may turn out to be.
+    pub fn puts_off_deletions(&self) -> bool {
+        (self.own.has_others || self.own.may_have_others) && !self.replaces
+    }
+
+    /// Counts the target's writes. That comes between the listing of keys and their deletion, because they may be newer than the last survey.
+    pub fn look_for_other_writers(&mut self, target: &mut Side) {
+        if !self.replaces && self.own.blind_surveys == 0 {
+            let (own, counts) = (&mut self.own, Count::now(target));
+            own.may_have_others |= own.survey.has_lost_count(&counts)
+                || own.survey.growth(&counts) > own.sent
+                    && (target.nodes().len() == 1 || !target.is_migrating());
+        }
+    }
+
     /// Takes a survey of the target. `had_trouble` says that some commands before it may not have arrived yet.
     pub fn handle_survey(&mut self, target: &mut Side, changes: &Changes, had_trouble: bool) {
         if self.claim == Claim::Held && changes.lost.contains(its_slot()) {
             self.claim = Claim::Shaken;
         }
         let own = &mut self.own;
-        let growth = own.survey.growth(&Count::of(target.nodes(), &changes.lost));
+        let counts = Count::of(target.nodes(), &changes.lost);
+        let (growth, are_more) = (own.survey.growth(&counts), own.survey.shows_more_than(own.sent, &counts));
         // A node that imports slots counts their keys as writes. If the import has just ended, only the next survey shows it.
         let (has_moved, is_alone) =
             (changes.lost.is_empty() && !changes.moved.is_empty(), target.nodes().len() == 1);
         let is_exceeded =
-            own.blind_surveys == 0 && growth > own.sent && !has_moved && (is_alone || !target.is_migrating());
+            own.blind_surveys == 0 && are_more && !has_moved && (is_alone || !target.is_migrating());
         own.has_others |= is_exceeded && is_alone || own.survey.is_exceeded && !has_moved;
+        own.may_have_others = is_exceeded;
         own.survey = Tally::new(&Count::of(target.nodes(), &SlotSet::new()), is_exceeded || own.has_others);
         own.unsure_surveys = if had_trouble { UNSURE_SURVEYS } else { own.unsure_surveys }.saturating_sub(1);
         own.sent = if own.unsure_surveys > 0 { own.sent.saturating_sub(growth) } else { 0 };

@@ -1,4 +1,4 @@
-//! Notices that other clients have written to the target, also while no mirror ran. There is no I/O here.
+//! Notices that other clients have written to the target, also while no mirror ran. Only [`Count::now`] does I/O.
 //!
 //! Each node counts its write commands in INFO commandstats. The marker has these counts, and how many writes the mirror may add to them.
 //!
@@ -6,7 +6,8 @@
 //! 2. The number doubles under load, and is made exact at each survey and each pause. Only so many writes of others can be overlooked.
 //! 3. A node that restarts or is promoted has other counts. Then only its writes since a restart, and the number of keys, tell something.
 
-use super::nodes::Node;
+use super::nodes::{Info, Node, Side};
+use resp::Response;
 use serde::{Deserialize, Serialize};
 use slot::SlotSet;
 use std::collections::BTreeMap;
@@ -53,6 +54,17 @@ impl Count {
         };
         nodes.iter().filter(|node| !node.slots.is_empty()).map(count).collect()
     }
+
+    /// Returns the counts of the last survey, with the writes that the nodes tell now.
+    pub fn now(side: &mut Side) -> Vec<Count> {
+        let mut counts = Count::of(side.nodes(), &SlotSet::new());
+        for (count, node) in counts.iter_mut().zip(side.serving()) {
+            if let Response::Text(text) = side.call(node, 0, &["INFO", "commandstats"]) {
+                count.writes = count.writes.and(Info::of(&text).writes());
+            }
+        }
+        counts
+    }
 }
 
 impl Tally {
@@ -73,6 +85,21 @@ impl Tally {
             count.writes?.checked_sub(before)
         });
         growth.fold(0, u64::saturating_add)
+    }
+
+    /// Returns whether the counts of a survey show more than so many writes since this tally. Where a node has lost its count, the
+    /// number of keys has to tell (rule 3).
+    pub fn shows_more_than(&self, writes: u64, counts: &[Count]) -> bool {
+        self.growth(counts) > writes
+            || self.has_lost_count(counts) && keys(counts) > self.keys.saturating_add(writes)
+    }
+
+    /// Returns whether the writes of a node since this tally cannot be counted.
+    pub fn has_lost_count(&self, counts: &[Count]) -> bool {
+        counts.iter().any(|count| match self.writes.get(&count.id) {
+            Some(&before) => count.writes.is_some_and(|now| now < before),
+            None => !self.writes.is_empty() && !count.are_of_clients,
+        })
     }
 
     /// Returns whether a later tally tells no more than this one, with all its allowed writes made.
@@ -129,6 +156,23 @@ mod tests {
             (node("promoted", 900, 50, false), Writers::Unknown),
         ] {
             assert_eq!(tally.writers(&counts), writers, "{} {:?}", counts[0].id, counts[0].writes);
+        }
+    }
+
+    #[test]
+    fn a_running_mirror_counts_keys_only_where_it_cannot_count_writes() {
+        let tally = Tally::new(&node("a", 100, 50, true), false);
+        for (counts, shows_more) in [
+            (node("a", 105, 90, true), false),
+            (node("a", 106, 50, true), true),
+            // CONFIG RESETSTAT
+            (node("a", 0, 55, true), false),
+            (node("a", 0, 56, true), true),
+            (node("from an older snapshot", 0, 90, true), false),
+            (node("from its AOF", 900, 55, false), false),
+            (node("from its AOF", 900, 56, false), true),
+        ] {
+            assert_eq!(tally.shows_more_than(5, &counts), shows_more, "{} {}", counts[0].id, counts[0].keys);
         }
     }
 }

@@ -1,14 +1,18 @@
 //! Applications switch to the target, although the tool has not finished. Their data must outlast it, and its next run.
 
 use ringslot_tests::mirror::{Mirror, MARKER};
-use ringslot_tests::process::{hang_up, interrupt, kill, terminate};
+use ringslot_tests::process::{freeze, hang_up, interrupt, kill, terminate, thaw};
 use ringslot_tests::program::Program;
 
 use super::cluster::Cluster;
 use super::data::{await_equal, finish_equal};
 use super::{by_psync_and_scan, pair, run, setup};
 
-by_psync_and_scan!(a_second_run_keeps_what_was_written_after_the_switch, a_forgotten_run_deletes_no_new_key);
+by_psync_and_scan!(
+    a_second_run_keeps_what_was_written_after_the_switch,
+    a_forgotten_run_deletes_no_new_key,
+    a_key_that_is_newer_than_the_last_survey_is_kept
+);
 
 /// Ends the tool by a signal, at a time when it has been idle.
 fn abort(mut mirror: Mirror, signal: fn(u32)) {
@@ -87,4 +91,27 @@ fn forgotten_run(flags: &[&str], deletion: &str) {
     mirror.fails_with(&["Other clients have written"]);
     Mirror::between(&source, &target, flags).fails_with(&["Other clients have written"]);
     assert_eq!(run(&target, "EXISTS new key:1").integer(), 2);
+}
+
+fn a_key_that_is_newer_than_the_last_survey_is_kept(flags: &[&str]) {
+    for hides_the_write in [false, true] {
+        let (source, target) = pair();
+        run(&source, "DEBUG POPULATE 20");
+        let mut mirror = Mirror::between(&source, &target, flags).following();
+        mirror.await_state("following");
+        if hides_the_write {
+            freeze(mirror.pid());
+            // More keys than the mirror can have written since its last survey.
+            run(&target, "DEBUG POPULATE 1000 other");
+        }
+        run(&target, "SET new 1");
+        if hides_the_write {
+            run(&target, "CONFIG RESETSTAT");
+            thaw(mirror.pid());
+        }
+        run(&source, "FLUSHALL");
+        interrupt(mirror.pid());
+        mirror.fails_with(&["Other clients have written"]);
+        assert_eq!(run(&target, "EXISTS new").integer(), 1);
+    }
 }

@@ -187,12 +187,13 @@ impl Replay<'_> {
 
     /// Replays FLUSHDB or FLUSHALL key by key, because the target's nodes also have the keys of other shards and of later dumps.
     fn flush(&mut self, database: Option<u64>, offset: u64) {
-        if self.marker.forbids_deletions() {
-            return self.tracker.doubt_slots(self.slots);
-        }
         let mut listing = Listing::new(self.target, self.slots).of_database(database);
         while let Some(page) = listing.next_page(self.target).transpose() {
             let Ok(keys) = page else { return self.tracker.doubt_slots(self.slots) };
+            self.marker.look_for_other_writers(self.target);
+            if self.marker.puts_off_deletions() {
+                return self.tracker.doubt_slots(self.slots);
+            }
             let mut outgoing = Outgoing::default();
             keys.iter()
                 .for_each(|key| self.plan_part(key.database, offset, &[b"UNLINK", &key.name], &mut outgoing));

@@ -156,13 +156,18 @@ impl Copier {
         if marker::is_its_key(key.database, &key.name) {
             return Ok(());
         }
-        if self.marker.forbids_deletions() {
+        if self.marker.puts_off_deletions() {
             self.tracker.doubt_slot(key.slot());
             return Ok(());
         }
         let mut command = Vec::new();
         write_command(&mut command, [&b"UNLINK"[..], &key.name]);
         self.push(key, &command)
+    }
+
+    /// Has to come before keys are deleted that a listing of the target has found.
+    pub fn prepare_deletions(&mut self) {
+        self.marker.look_for_other_writers(&mut self.target);
     }
 
     fn push(&mut self, key: Key, command: &[u8]) -> Step {

@@ -86,6 +86,7 @@ impl Load {
                     let mut skipped = reader.importing().clone();
                     skipped.intersect_with(slots);
                     copier.tracker.doubt_slots(&skipped);
+                    copier.prepare_deletions();
                     *stage = Stage::Deleting;
                 }
             }
@@ -109,6 +110,9 @@ fn delete_gone(keys: &[Key], source: &mut Side, copier: &mut Copier) -> Step {
     dumps::ask_each(source, keys, &[b"EXISTS"], |index, reply| {
         missing.extend((reply == Response::Integer(0)).then(|| keys[index].clone()))
     });
+    if !missing.is_empty() {
+        copier.prepare_deletions();
+    }
     // A dump also shows that the node has not become a replica of an empty one.
     for (dump, key) in dumps::read(source, &missing).into_iter().zip(missing) {
         if dump.is_ok_and(|dump| dump.value.is_none()) {
