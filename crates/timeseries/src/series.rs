@@ -286,7 +286,11 @@ impl Series {
     /// Does what the rule of this series' source demands. Returns whether that has changed anything.
     pub fn follow(&mut self, change: Change) -> bool {
         match change {
-            Change::Put(sample) => self.add(sample, Policy::Last, &mut Vec::new()).is_ok(),
+            Change::Put(Sample { time, value }) => {
+                // Replicas get the value as text, which has only one NaN.
+                let value = if value.is_nan() { f64::NAN } else { value };
+                self.add(Sample { time, value }, Policy::Last, &mut Vec::new()).is_ok()
+            }
             Change::Remove(from, to) => self.delete(from, to, &mut Vec::new()).is_ok_and(|count| count > 0),
         }
     }

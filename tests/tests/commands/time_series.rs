@@ -147,6 +147,13 @@ fn a_closed_bucket_is_there_for_the_next_command_in_every_way_to_send_it() {
         "TS.MRANGE 380 + LATEST FILTER kind=sum GROUPBY kind REDUCE sum",
         "[[kind=sum [] [[380 456] [390 468]]]]",
     );
+    call(&mut client, "TS.DELETERULE raw:0 sum:0").ok();
+    call(&mut client, "TS.CREATERULE raw:0 sum:0 AGGREGATION twa 100").ok();
+    call(
+        &mut client,
+        "TS.MADD raw:0 500 1e308 raw:0 510 1e308 raw:0 520 -1e308 raw:0 530 -1e308 raw:0 600 1",
+    );
+    check(&mut client, "TS.GET sum:0", "[500 NaN]");
     wait_in_sync(&mut client, &mut copy);
     let digest = call(&mut client, "DEBUG DIGEST");
     assert_eq!(call(&mut copy, "DEBUG DIGEST"), digest, "the replica");
