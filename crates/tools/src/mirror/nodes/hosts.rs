@@ -38,6 +38,7 @@ struct Host {
 impl Hosts {
     /// Asks all hosts. Fails if none answers, or if two have different data. `side` is "source" or "target".
     pub fn ask(side: &str, url: &Url) -> Step<Hosts> {
+        url.login.names().add_seeds(&url.seeds);
         let answers = std::thread::scope(|scope| {
             let asking: Vec<_> = url.seeds.iter().map(|seed| scope.spawn(|| Host::ask(seed, url))).collect();
             asking.into_iter().map(|one| one.join().expect("asking does not panic")).collect::<Vec<_>>()

@@ -345,7 +345,6 @@ impl Side {
         };
         if let Some((name, _)) = &self.url.sentinel {
             let primary = ask_sentinel(guide, name)?;
-            self.url.login.names().add_seeds(&self.url.seeds);
             self.url.login.names().add_listed(primary.clone(), None);
             return Ok(vec![primary]);
         }
