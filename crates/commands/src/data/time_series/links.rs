@@ -216,24 +216,31 @@ pub(super) fn rules_of_policy(cx: &Exec, key: &Key) -> Outcome<Vec<(Compaction, 
     rules.map(|rule| check_destination(cx, key, &rule.1).map(|()| rule)).collect()
 }
 
-/// Gives a new series these rules, and makes their destinations. A key that exists is left alone, and gets no rule.
+/// Gives a new series these rules, and makes their destinations. A destination that an earlier series of this name has left gets
+/// its rule again. Any other key that exists is left alone.
 pub(super) fn follow_policy(cx: &mut Exec, key: Key, policy: Vec<(Compaction, Vec<u8>)>, named: &Named) {
     let mut rules = Vec::new();
     for (Compaction { aggregator, duration, retention, align }, name) in policy {
         let destination = cx.keys.locate(&name);
-        if cx.keys.find_for_write(&destination).is_some() {
+        let found = cx
+            .keys
+            .find_for_write(&destination)
+            .map(|entry| series_of(entry).and_then(Series::source) == Some(key.bytes));
+        if found == Some(false) {
             continue;
         }
         let [name_in_label, bucket, alignment] =
             [aggregator.to_uppercase(), duration.to_string(), align.to_string()];
         let more = [("aggregation", &name_in_label), ("time_bucket", &bucket)];
         let more = more.map(|(name, value)| (name.as_bytes().into(), value.as_bytes().into()));
-        make(
-            cx,
-            destination,
-            Options { retention, ..defaults(cx.config) },
-            Vec::from(named.labels()).into_iter().chain(more).collect(),
-        );
+        if found.is_none() {
+            make(
+                cx,
+                destination,
+                Options { retention, ..defaults(cx.config) },
+                Vec::from(named.labels()).into_iter().chain(more).collect(),
+            );
+        }
         let words = [
             b"TS.CREATERULE",
             key.bytes,

@@ -71,6 +71,9 @@ fn the_log_has_what_the_clock_and_the_configuration_have_decided() {
         &format!("TS.ADD k {now} 5 ON_DUPLICATE max NOCOMPACT"),
     );
     node.check("TS.GET k_SUM_1000", "*0");
+    node.check("DEL k", ":1");
+    let again = "TS.CREATERULE k k_SUM_1000 AGGREGATION sum 1000 0 ; TS.ADD k 1 1";
+    node.check_log("TS.ADD k 1 1", &format!("TS.CREATE k RETENTION 0 {options} ; {again}"));
     assert!(config::series::AGGREGATORS
         .iter()
         .all(|name| timeseries::Aggregator::named(name.as_bytes()).is_some()));
