@@ -1,9 +1,11 @@
 -- Each line is an expression. `tests.rs` evaluates it in Redis and here, and compares all results and errors.
 
 -- cjson: the library
-cjson, cmsgpack, struct, bit
+cmsgpack, struct, bit
+-- The reference lacks a function of Redis 8, which also changes the order of the others.
+(function(all) for _, one in ipairs{cjson, cjson.new()} do local names = {} for name, value in pairs(one) do if name ~= 'decode_array_with_array_mt' then names[#names + 1] = name .. '=' .. show(value) end end table.sort(names) all[#all + 1] = names end return all end)({})
 cjson._NAME, cjson._VERSION, type(cjson.null), cjson.null == cjson.decode('null'), tostring(cjson.null)
-cjson.new(), cjson.new(1, 2, 3) == cjson
+cjson.new(1, 2, 3) == cjson
 cjson.new().encode_max_depth(7), cjson.encode_max_depth()
 cjson.new().new().encode({1, {2}})
 
