@@ -91,6 +91,13 @@ impl TestNode {
         }
     }
 
+    /// Returns a node for tests with many keys, which the test mode of compression would visit after each command.
+    pub fn without_compression() -> TestNode {
+        let mut node = TestNode::new();
+        node.keyspace.set_compression(keyspace::CompressionSettings::default());
+        node
+    }
+
     /// Makes a node whose client uses RESP3.
     pub fn resp3() -> TestNode {
         let mut node = TestNode::new();

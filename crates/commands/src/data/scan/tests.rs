@@ -84,7 +84,7 @@ fn every_key_is_returned_once() {
 /// In a large slot or collection, several elements share the bits that a cursor has.
 #[test]
 fn short_cursors_neither_miss_nor_repeat() {
-    let mut node = TestNode::new();
+    let mut node = TestNode::without_compression();
     for i in 0..20_000 {
         node.run(&format!("SET {{one}}:{i} v"));
     }
