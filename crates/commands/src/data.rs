@@ -4,6 +4,7 @@ pub(crate) mod array;
 pub(crate) mod bitmap;
 pub(crate) mod dump;
 pub(crate) mod expire;
+mod extension;
 pub(crate) mod geo;
 pub(crate) mod hash;
 pub(crate) mod hyperloglog;

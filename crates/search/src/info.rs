@@ -79,9 +79,9 @@ impl InfoOptions {
 /// The cursors of a node that wait for their next read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CursorCounts {
-    /// Those of all indexes.
+    /// The cursors of all indexes.
     pub all: u64,
-    /// Those of this index.
+    /// The cursors of this index.
     pub of_index: u64,
     /// How many the node keeps at most.
     pub most: u64,

@@ -7,6 +7,7 @@ mod define;
 mod part;
 
 pub(super) use define::{confirm, drop_all};
+pub(super) use part::PART;
 
 use crate::error::{CommandError, Denial, Way};
 use crate::framework::rights::{log_denial, Call};

@@ -83,9 +83,8 @@ pub(crate) const TABLE: &[Command] = &[
     read(Command::new("ts.range", read::range), -4, READS).with_further(read::further),
     read(Command::new("ts.read", read::read), -3, READS).flags(&[Flags::BLOCKING]),
     read(Command::new("ts.revrange", read::range), -4, READS).with_further(read::further),
-    Command::running("ts._part", Run::EveryCore(query::PART)).arity(-11).asking(query::of_node).flags(&[
-        Flags::READONLY,
-        Flags::ADMIN,
-        Flags::NOSCRIPT,
-    ]),
+    Command::running("ts._part", Run::EveryCore(super::search::PART))
+        .arity(-11)
+        .asking(query::of_node)
+        .flags(&[Flags::READONLY, Flags::ADMIN, Flags::NOSCRIPT]),
 ];

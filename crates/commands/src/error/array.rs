@@ -11,7 +11,7 @@ pub(crate) enum ArrayError {
     Index,
     /// The values of ARSET would go beyond the last index.
     IndexOverflow,
-    /// Those of ARINSERT would.
+    /// The values of ARINSERT would go beyond the last index.
     InsertOverflow,
     /// The size of a ring is no integer.
     Size,

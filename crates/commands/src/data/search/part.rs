@@ -10,7 +10,7 @@ use resp::Args;
 use std::sync::Arc;
 
 /// Only a transaction or a script would make a tour.
-pub(super) const PART: EveryCore = EveryCore {
+pub(crate) const PART: EveryCore = EveryCore {
     locked: false,
     check: |_, _| Err(CommandError::query_needs_other_shards()),
     visit: |_, _, _| {},

@@ -58,16 +58,9 @@ pub(super) fn change<T: Value>(
     key: &Key,
     change: impl FnOnce(&mut T) -> Result<bool, CommandError>,
 ) -> Result<Option<bool>, CommandError> {
-    let mut edit = cx.keys.edit::<Extension>(key)?;
-    if !edit.was_there() {
-        return Ok(None);
-    }
-    let mut outcome = Err(CommandError::WrongType);
-    edit.change_if(|value| {
-        outcome = value.downcast_mut().ok_or(CommandError::WrongType).and_then(change);
-        matches!(outcome, Ok(true))
-    });
-    outcome.map(Some)
+    crate::data::extension::change(cx, key, |sketch| {
+        change(sketch).map(|has_changed| (has_changed, has_changed))
+    })
 }
 
 /// Runs `make` with the room that the node has.

@@ -6,7 +6,6 @@ use crate::framework::further::Outlook;
 use crate::framework::Exec;
 pub(super) use crate::state::search::series::series_of;
 use datatypes::collection::Large;
-use datatypes::extension::Extension;
 use datatypes::sorted_set::parse_score;
 use keyspace::{Entry, Key, OwnedValue};
 use resp::parse_integer;
@@ -29,16 +28,7 @@ pub(super) fn change<T>(
     key: &Key,
     change: impl FnOnce(&mut Series) -> Outcome<(T, bool)>,
 ) -> Outcome<Option<T>> {
-    let mut edit = cx.keys.edit::<Extension>(key)?;
-    if !edit.was_there() {
-        return Ok(None);
-    }
-    let mut outcome = Err(CommandError::WrongType);
-    edit.change_if(|value| {
-        outcome = value.downcast_mut().ok_or(CommandError::WrongType).and_then(change);
-        matches!(outcome, Ok((_, true)))
-    });
-    outcome.map(|(result, _)| Some(result))
+    crate::data::extension::change(cx, key, change)
 }
 
 /// Returns the series in a value that is under no key.

@@ -7,7 +7,7 @@ use crate::error::CommandError;
 use crate::framework::rights::Call;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::search::part::{read_order, write_reply};
+use crate::state::search::part::read_order;
 use crate::state::search::series::{Answer, Reader, Round};
 use crate::state::search::{has_all_slots, Query, Step, Task, Told};
 use crate::state::Session;
@@ -25,18 +25,6 @@ pub(super) const AT_ONCE: EveryCore = EveryCore {
     },
     visit: answer_here,
     finish,
-};
-
-/// Only a transaction or a script would make a tour.
-pub(super) const PART: EveryCore = EveryCore {
-    locked: false,
-    check: |_, _| Err(CommandError::query_needs_other_shards()),
-    visit: |_, _, _| {},
-    finish: |_, _, gathered, reply| {
-        let query = gathered.query.expect("the cores have answered")?;
-        write_reply(&query.told, Vec::new(), &query.gaps, reply);
-        Ok(())
-    },
 };
 
 fn deadline(timeout_ms: u64, now_ms: u64) -> u64 {
