@@ -99,6 +99,17 @@ fn random_changes_are_undone() {
     }
 }
 
+#[test]
+fn a_key_that_an_undone_write_has_found_expired_expires_once() {
+    let mut node = Node::new(2);
+    let key = key_of(0, "old");
+    node.ask(0, &["SET", &key, "v", "PX", "1"]);
+    node.now_us += 2_000;
+    let script = "redis.call('append', KEYS[1], 'new') return redis.call('dbsize')";
+    assert_eq!(eval(&mut node, 0, script, &["1", &key]), b":1\r\n");
+    assert_eq!(node.cores[0].facts().totals.expired, 1);
+}
+
 fn of_further_types(state: &mut u64) -> Vec<String> {
     workloads::of_further_types("{t}", &mut |bound| random(state, bound as usize) as u64)
 }

@@ -103,6 +103,8 @@ impl Engine {
         self.effects.take_back(told, &mut self.keyspace);
         self.scripts.rollback.is_possible = false;
         for gone in std::mem::take(&mut self.scripts.rollback.expired) {
+            // The undo record has a copy of a key that a write has found expired.
+            self.keyspace.remove(gone.db, self.keyspace.locate(&gone.key), &gone.key);
             self.log_removed(&gone);
         }
     }
