@@ -10,6 +10,7 @@
 use crate::large_values::busy::Busy;
 use crate::waits::locks::Locks;
 use crate::waits::{Queue, Wait};
+use canary::{is_planted, Bug};
 use commands::statistics::WaitReason;
 use commands::table::Trait;
 use commands::{Command, CommandError, Row, Run, RunsAt, Session};
@@ -178,7 +179,9 @@ impl Planner<'_> {
 
     /// The plan for a command whose values may name further keys (`commands::further`).
     fn with_further_keys(&self, db: u16, row: &Command, args: Args<'_>) -> Plan {
-        if self.has_all_keys {
+        if self.has_all_keys
+            || is_planted(Bug::LoanLacksFurtherKeys) && self.all_held && self.locks.exclusive()
+        {
             return Plan::Run;
         }
         let further = self.engine.further_keys(db, row, args);

@@ -26,6 +26,8 @@ pub enum Bug {
     ExchangeBreaksSnapshot,
     /// A transaction that begins again keeps what its commands in front of a script have changed.
     TrialKeepsChanges,
+    /// A command on borrowed slots runs without its further keys, if another client has closed the core.
+    LoanLacksFurtherKeys,
     /// A primary forgets that it has voted in an epoch.
     SecondVote,
     /// The manifest in memory keeps an increment whose file could not be made.

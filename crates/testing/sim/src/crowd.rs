@@ -18,7 +18,7 @@ const SECOND: Key = "m";
 /// The target of copies, which are made for the sake of their loans, and of appends, whose order the log has to keep.
 const SCRATCH: Key = "e{a}";
 
-/// The numbers by which [`commands`] chooses.
+/// The numbers by which [`commands()`] chooses.
 const KINDS: u64 = 40;
 const CLIENTS: usize = 8;
 const PIPELINES: usize = 6;

@@ -2,9 +2,10 @@
 //! after it the final keys.
 
 use crate::model::{joined, sorted, text, State};
+use apply::FileWriter;
 use commands::TypeLimits;
 use node::{Cut, Sealed, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally};
-use rdb::file::EntryReader;
+use rdb::file::{EntryReader, Origin};
 use rdb::Value;
 use std::collections::BTreeMap;
 
@@ -36,6 +37,28 @@ impl Snapshot {
         let mut tally = SnapshotTally::default();
         self.parts.iter().for_each(|part| tally.add(part.tally));
         tally.is_complete(slices) || self.parts.iter().any(|part| part.state == SnapshotState::Broken)
+    }
+
+    /// Returns the snapshot as the file that a replica gets. Fails if it was given up.
+    pub fn file(&self) -> Result<Vec<u8>, String> {
+        if self.parts.iter().any(|part| part.state == SnapshotState::Broken) {
+            return Err("the snapshot has to begin anew".into());
+        }
+        let (mut writer, mut file) = (FileWriter::new(CUT.snapshot.expect("it has one")), Vec::new());
+        let origin = Origin {
+            redis_version: "8.8.0",
+            created_s: 0,
+            used_memory: 0,
+            replication: None,
+            is_aof_base: false,
+        };
+        writer.begin(&origin, 16, std::iter::empty(), Vec::new(), &mut file);
+        for part in &self.parts {
+            writer.part(&part.bytes);
+            file.extend_from_slice(&part.bytes);
+        }
+        writer.end(&mut file);
+        Ok(file)
     }
 
     /// Returns the keys of the snapshot. Fails if it was given up, if a part cannot be read, or if a key is there twice.

@@ -1,9 +1,11 @@
 //! The simulator: runs the cores of a node on one thread, interleaves them from a seed, and checks the answers to
 //! clients.
 //!
+//! ```text
 //!     seed -> workload -> clients --bytes--> cores <--messages, in any order between rings--> cores
 //!                            '--- history ---> linearizable? in order? nothing left locked?
 //!                                              the merged log replayed = the keys that are there?
+//! ```
 //!
 //! The cores are the same `node::Core` as in production. Between two turns of a core, other cores may have any number
 //! of turns. Each ring delivers its messages in order, but different rings deliver in any order. Rings are short, so
@@ -25,7 +27,7 @@ mod queues;
 mod shipping;
 pub mod world;
 
-pub use world::{run, run_crossing, run_with_long_hold, run_with_tight_budget, Failure};
+pub use world::{run, run_crossing, run_linked_keys, run_with_long_hold, run_with_tight_budget, Failure};
 
 /// Runs the workloads of one node for a seed, on cores that park and wake all the time.
 pub fn run_with_parking(seed: u64) -> Result<(), Failure> {

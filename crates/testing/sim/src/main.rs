@@ -27,6 +27,8 @@ enum Part {
     Parking,
     /// Only crowds on the same keys
     Crowds,
+    /// Only time series whose rules link keys of different cores, and a replica that has to get the same keys
+    Links,
     /// A standalone node that is killed, and whose disk fails
     Disks,
     /// A whole cluster; in every fifth seed also one with a secret, one that shares its users, one that shares its settings, one that grows, one with shrunk limits, and one with three databases
@@ -171,6 +173,9 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         }),
         Part::Parking => {
             sim::run_with_parking(seed).and_then(|()| sim::run_crossing(seed | sim::world::PARKING).map(drop))
+        }
+        Part::Links => {
+            sim::run_linked_keys(seed).and_then(|()| sim::run_linked_keys(seed | sim::world::PARKING))
         }
         Part::Crowds => sim::crowd::run(seed),
         Part::Forming => fleet::run_forming(seed).map(print),

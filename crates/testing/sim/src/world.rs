@@ -10,9 +10,11 @@
 mod crossing;
 mod hold;
 mod inquiries;
+mod linked_keys;
 mod long_hold;
 mod parking;
 pub(crate) mod replay;
+mod replica;
 mod tight_budget;
 mod workload;
 
@@ -34,6 +36,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 pub use crossing::{run_crossing, Crossing, Way, CROSSINGS};
+pub use linked_keys::run_linked_keys;
 pub use long_hold::run_with_long_hold;
 pub use parking::PARKING;
 pub use tight_budget::run_with_tight_budget;
@@ -62,6 +65,8 @@ pub(crate) struct World {
     step: u64,
     /// Time that has passed beside the microsecond of each step.
     skipped_us: u64,
+    /// By how much the time of a turn may be behind. A core reads the clock before its messages, and may be descheduled in between.
+    most_lag_us: u64,
     pub(crate) cores: Vec<Core>,
     /// The order that all cores follow.
     order: Order,
@@ -92,6 +97,8 @@ pub(crate) struct World {
     inquiries: inquiries::Inquiries,
     /// Whether a turn takes everything that has come for the core, as under load. Otherwise it takes one thing.
     has_full_turns: bool,
+    /// What has become of loads and errands.
+    results: VecDeque<ToReplication>,
     /// Keys on their way to another server.
     shipments: VecDeque<Shipment>,
     /// Keys with their values that have arrived at another server, and how many times.
@@ -225,6 +232,7 @@ impl World {
             room: 1 + random.below(3) as usize,
             step: 0,
             skipped_us: 0,
+            most_lag_us: 0,
             cores,
             order: Order::new(0),
             shares: (0..count).map(|_| (0..count).map(|_| VecDeque::new()).collect()).collect(),
@@ -244,6 +252,7 @@ impl World {
             changes_left: 0,
             inquiries: Default::default(),
             has_full_turns: false,
+            results: VecDeque::new(),
             shipments: VecDeque::new(),
             away: BTreeMap::new(),
             random,
@@ -576,7 +585,11 @@ impl World {
     }
 
     fn begin_turn(&mut self, number: usize) {
-        let now = self.now();
+        let mut now = self.now();
+        if self.most_lag_us > 0 {
+            now.unix_us =
+                (now.unix_us - self.random.below(self.most_lag_us)).max(self.cores[number].now().unix_us);
+        }
         self.cores[number].count_held_replies(now, 0, 0);
         self.cores[number].begin_turn(now);
         let is_full =
@@ -668,6 +681,9 @@ impl World {
                 ToControl::Replication(ToReplication::WritesHeld(held)) => self.writes_are_held(held),
                 ToControl::Replication(ToReplication::Request(request)) => {
                     self.inquiries.at_hub.push_back((number, request.conn))
+                }
+                ToControl::Replication(result @ (ToReplication::Loaded(_) | ToReplication::Ran(_))) => {
+                    self.results.push_back(result)
                 }
                 ToControl::Admin(ToAdmin::Ship(shipment)) => self.shipments.push_back(*shipment),
                 _ => panic!("the workload asks nothing else of the control plane: {request:?}"),

@@ -50,6 +50,13 @@ in_chunks!(
     from_1000: 1_000..2_000,
 );
 
+in_chunks!(
+    a_replica_has_the_rules_of_time_series,
+    |seeds| run_all(seeds, sim::run_linked_keys),
+    active_cores: 0..1_000,
+    cores_that_park: (0..500).map(|seed| seed | sim::world::PARKING),
+);
+
 mod with_every_value_compressed {
     use super::*;
 
@@ -560,6 +567,11 @@ mod canary {
     #[test]
     fn a_transaction_that_is_undone_in_part_is_noticed() {
         assert_found(Bug::TrialKeepsChanges, (1..5_000).step_by(5), sim::run, &[""]);
+    }
+
+    #[test]
+    fn a_command_that_runs_without_its_further_keys_is_noticed() {
+        assert_found(Bug::LoanLacksFurtherKeys, 0..3_000, sim::run_linked_keys, &["the replica"]);
     }
 
     #[test]
