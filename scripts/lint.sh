@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks format and lints of Rust, Python and the workflows, and the licences and sources of dependencies.
+# Checks format and lints of Rust, Python and the workflows, rustdoc, and the licences and sources of dependencies.
 #
 #     scripts/lint.sh LINTERS PYTHON PEERS CARGO_DENY ACTIONLINT
 #
@@ -15,6 +15,8 @@ for part in fmt clippy; do
 done
 cargo fmt --all --check
 cargo clippy --workspace --all-targets --features ringslot-fuzz/targets -- -D warnings
+# Contributors read this documentation, so it has the private items, and links to them work.
+RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --workspace --no-deps --document-private-items
 
 "$linters/bin/ruff" check --no-cache
 # The types of redis-py are in the environment that runs the examples.

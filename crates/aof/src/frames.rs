@@ -72,7 +72,7 @@ pub(crate) struct Frame {
 }
 
 impl Frame {
-    /// Reads a line with its end. Returns `None` if it is not exactly what [`line`] writes.
+    /// Reads a line with its end. Returns `None` if it is not exactly what [`line()`] writes.
     pub fn parse(line: &[u8]) -> Option<Frame> {
         let line: &[u8; FRAME_LINE] = line.try_into().ok()?;
         let is_formed =

@@ -4,8 +4,10 @@
 //! heap. The keyspace keeps the bytes in the key's record, and the structure by its pointer. It only needs the
 //! way from one form to the other:
 //!
+//! ```text
 //!     record bytes --from_compact--> T --edited--> into_parts --> record bytes
 //!     record's box --from_large----> T --edited--> into_parts --> record's box
+//! ```
 //!
 //! The compact encodings of a type are numbered. The number, called the form, stands in two bits of the record.
 

@@ -46,7 +46,7 @@ impl Engine {
         Ok(())
     }
 
-    /// FUNCTION LOAD [REPLACE] code
+    /// `FUNCTION LOAD [REPLACE] code`
     pub(crate) fn load_library(
         &mut self,
         scripting: &mut Scripting,
@@ -168,7 +168,7 @@ impl Engine {
         }
     }
 
-    /// FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]
+    /// `FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]`
     pub(crate) fn list_libraries(
         &mut self,
         scripting: &mut Scripting,

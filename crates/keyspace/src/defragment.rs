@@ -1,8 +1,10 @@
 //! Defragmentation: moves blocks together that deletions left scattered, and gives emptied pages back to the system.
 //!
+//! ```text
 //!     idle --too much unused memory--> survey pages --> choose the sparsest --> walk all tables, move their blocks
 //!      ^                                                                               |
 //!      '------- trim: unmap what is empty <------- end the evacuation <----------------'
+//! ```
 //!
 //! One pointer leads to a record and one reference to a segment, so the walk can move each when it meets it. The
 //! walk looks at every record once and moves those in chosen pages to the fullest pages. Records that lie in pages of

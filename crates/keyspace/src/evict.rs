@@ -1,6 +1,8 @@
 //! Eviction: makes room by removing the keys that will be missed least.
 //!
+//! ```text
 //!     a sample of all databases and slots (`evict/sample.rs`) --> its last eighth --> of these, what is above the bar goes
+//! ```
 //!
 //! The *merit* of a key says how good it is that the key goes. Merits of different cores can be compared. The *bar* is a
 //! merit near that of the best victims, here or on another core. It keeps keys in use from going just because fewer than an

@@ -1,10 +1,12 @@
 //! One node put together, without a socket: cores, their locks and messages, and the control state.
 //!
+//! ```text
 //!     bytes ----> core::input -> plan, with admission -> core::step -> engine -> seal -> bytes
 //!                                                       |-- another core: travel (R8)
 //!                                                       |-- several cores: a loan (R5)
 //!                                                       |-- every core: a tour (R4)
 //!                                                       '-- not now: the batch is parked (`waits`)
+//! ```
 //!
 //! Each subject has one folder. Ids, messages and the outbox lie below them. `core` lies above: it gives each subject the parts of
 //! the core that this needs, and runs the commands that it lets go on. Only `order`, `loans` and `tours` take the whole `Core`, because

@@ -48,7 +48,7 @@ pub enum Output {
     Adopt(Box<Newcomer>),
     /// Go on relaying this client, which another core's shell has given to [`crate::Core::send_relayed`].
     AdoptRelayed(Box<dyn std::any::Any + Send>),
-    /// Say how many bytes have passed on this connection, by [`Core::handle_moved`].
+    /// Say how many bytes have passed on this connection, by [`crate::Core::handle_moved`].
     AskMoved(ConnId),
     /// Give this to the admin port, which has asked under this ticket ([`crate::Core::handle_inquiry`]).
     Answer(u64, Box<Answer>),

@@ -1,4 +1,4 @@
-//! The payloads of DUMP and RESTORE: the kind of a value, the value, and a footer ([`dump`](crate::dump)).
+//! The payloads of DUMP and RESTORE: the kind of a value, the value, and a footer ([`crate::dump()`]).
 //!
 //! [`dump()`] and [`restore`] write or read a payload at once. [`Dump`] and [`Restore`] do it in steps, for values that
 //! would block a core for too long. The time of each step is proportional to the bytes that it writes or reads.

@@ -1,7 +1,9 @@
 //! The log of one core: the changes that its commands made, sealed under the numbers of the node's order (rule R1).
 //!
+//! ```text
 //!     command, command | entry 812: commands | command | end of the turn: a number is drawn | replies leave
 //!                      '-- 812, with the other cores     '-- 815, alone
+//! ```
 //!
 //! 1. Every number that is drawn is sealed: by the core that drew it, or in parts by all cores that take part in an
 //!    entry. So no number is missing, and a merge of all parts only ever waits for the next number.

@@ -1,7 +1,9 @@
 //! The batches in which the cores hand their changes to the merge.
 //!
+//! ```text
 //!     core, one turn:   unit, unit, cut, unit   --seal: one number-->    Sealed { number, units, bytes }
 //!     several cores:    unit, unit  |  unit     --an entry's number-->   one part from each of them
+//! ```
 //!
 //! 1. The node has one counter, and each number of it is sealed once: by the core that drew it, or in parts by the
 //!    cores of an entry. So all parts of all numbers up to one hold every change that happened before it.

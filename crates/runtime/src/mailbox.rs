@@ -1,7 +1,9 @@
 //! Bounded queues between the cores and the control plane, off the hot path: a lock and a queue.
 //!
+//! ```text
 //!     control task --push--> [ core's mailbox ] --bell--> on_wake: drain
 //!     core --push--> [ task's mailbox ] --waker--> recv().await
+//! ```
 //!
 //! Any number of senders, one receiver. Either side may be a core, which never waits (`try_push`,
 //! `try_pop`, `drain`, woken by its bell), or a task, which awaits (`push`, `recv`, woken by its waker).

@@ -1,9 +1,11 @@
 //! The rings between the cores of a node.
 //!
+//! ```text
 //!     core a                          core b
 //!     push_request(b) --requests a>b--> drain        a limited number in each turn
 //!     drain           <--answers b>a--- push_answer  all of them, before the requests
 //!     push_share(b)   --shares a>b----> drain_shares only while b is not `crowded`
+//! ```
 //!
 //! Each ordered pair of cores can have a ring for requests, one for answers, and one for shares: what stands in an order that
 //! all cores follow, and is looked at on its own before anything else. Answers are what a peer has already counted on: grants,

@@ -1,7 +1,9 @@
 //! Tells probes whether a node is alive, and whether it is ready for clients.
 //!
+//! ```text
 //!     ringslot health --connects--> [`socket`]'s thread --asks--> every core: [`Verdict::of`] its facts
 //!                     <-- one line --------'
+//! ```
 //!
 //! The admin port asks in the same way, for `/health/live` and `/health/ready`.
 //!

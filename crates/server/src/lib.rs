@@ -1,5 +1,6 @@
 //! The parts of the `ringslot` program. They are a library so that the simulator can run them, too.
 //!
+//! ```text
 //!     cli            reads the command line and starts what it asks for
 //!     start          makes a running node of a configuration: files, sockets, threads; and ends it
 //!     data_directory enters `dir`, unless a service would then run without its data
@@ -16,6 +17,7 @@
 //!     config_check   is `ringslot check` of a configuration file
 //!     doctor_report  reports what the machine lacks to run a node
 //!     local_cluster  is `ringslot cluster`: several nodes on one machine
+//! ```
 //!
 //! Decisions are made in `node`, in the crates below it, and in a few pure modules of `control`. The rest of this crate joins
 //! them to threads, files and a terminal.

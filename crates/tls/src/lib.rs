@@ -1,8 +1,10 @@
 //! TLS for connections, without sockets. Only this crate names rustls.
 //!
+//! ```text
 //!     Settings --read--> Files --> Contexts --+-- clients:  Acceptor --accept---.
 //!                                             +-- bus:      Acceptor --accept---+--> Session: bytes in, bytes out
 //!                                             '-- outgoing: Connector --connect-'
+//! ```
 //!
 //! 1. Contexts never change. New certificates make new contexts, and sessions that have begun keep the old ones. But a session
 //!    fails when the new contexts do not trust its peer ([`Contexts::give_way_to`]).

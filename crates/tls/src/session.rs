@@ -1,7 +1,9 @@
 //! One end of an encrypted connection. The caller moves the bytes.
 //!
+//! ```text
 //!     socket --cipher--> receive --plain--> application --plain--> send --cipher--> socket
 //!                           '-- answers of the handshake, alerts --> flush --cipher--> socket
+//! ```
 //!
 //! 1. Each call takes all its input, and appends all its output. So the caller bounds the buffers by the size of its steps.
 //! 2. Output has to reach the socket in the order in which it was made.

@@ -1,7 +1,7 @@
 //! A node that ends often, and may load its data for long.
 //!
 //! [`crate::server::Server`] gives a server a minute to answer. A node that loads a long journal on a busy machine needs more.
-//! So [`Node::await_ready`] fails only if the load makes no progress.
+//! So [`Place::await_ready`] fails only if the load makes no progress.
 
 use crate::client::{Address, Client};
 use crate::process;

@@ -58,7 +58,7 @@ fn kind(name: Option<&[u8]>) -> Result<LogKind> {
     }
 }
 
-/// SLOWLOG GET [count]
+/// `SLOWLOG GET [count]`
 fn get_slow(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     if args.len() > 3 {
         return Err(CommandError::too_many_for_subcommand("SLOWLOG", args.get(1)));

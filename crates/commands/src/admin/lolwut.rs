@@ -18,7 +18,7 @@ const LARGEST: [i64; 2] = [120, 60];
 const WITH_PICTURE: [i64; 4] = [5, 6, 8, 9];
 const PATTERNS: &[u8] = b"#+o=%*x:";
 
-/// LOLWUT [VERSION version] [columns [rows]]
+/// `LOLWUT [VERSION version] [columns [rows]]`
 fn lolwut(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result<(), CommandError> {
     let (version, options) = match args.len() >= 3 && args.get(1).eq_ignore_ascii_case(b"version") {
         true => (Some(parse_integer(args.get(2)).ok_or(CommandError::NotInteger)?), args.from(3)),

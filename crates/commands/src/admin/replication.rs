@@ -154,7 +154,7 @@ fn without(parts: &[u8]) -> std::result::Result<Without, CommandError> {
     Ok(without)
 }
 
-/// PSYNC replicationid offset [FAILOVER]
+/// `PSYNC replicationid offset [FAILOVER]`
 fn psync(cx: &mut ReplicationExec<'_>, args: Args<'_>, _: &mut Reply) -> Result {
     let id = args.get(1);
     let takes_over = args.try_get(3).is_some_and(|option| is(option, "failover"));
@@ -303,7 +303,7 @@ fn end_of_wait(cx: &ReplicationExec<'_>, timeout: &[u8]) -> std::result::Result<
     Ok(if cx.session.in_exec { Some(cx.now.unix_ms()) } else { until_ms })
 }
 
-/// FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]. A replica takes over, and no write is lost.
+/// `FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]`. A replica takes over, and no write is lost.
 fn failover(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     cx.session.may_manage_node()?;
     if cx.config.cluster_enabled() {

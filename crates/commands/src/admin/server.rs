@@ -36,7 +36,7 @@ fn time(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
-/// SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] | ABORT
+/// `SHUTDOWN [NOSAVE | SAVE] [NOW] [FORCE] [SAFE] [FAILOVER] | ABORT`
 ///
 /// Without FAILOVER or NOW, a primary of a cluster hands over to a replica first if `shutdown-on-sigterm` says so.
 /// If the snapshot cannot be written, the node goes on, unless there is FORCE. So it does with SAFE, if it still has slots.

@@ -12,7 +12,7 @@ pub const TABLE: &[Command] = &[Command::running("statshistory", Run::Here(stats
     .flags(&[Flags::ADMIN, Flags::NOSCRIPT, Flags::LOADING, Flags::STALE])
     .tips(&["nondeterministic_output"])];
 
-/// STATSHISTORY [count]: the newest samples, each as its age in milliseconds and its numbers. Null without `admin-port`.
+/// `STATSHISTORY [count]`: the newest samples, each as its age in milliseconds and its numbers. Null without `admin-port`.
 fn stats_history(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result<(), CommandError> {
     let count = match args.len() {
         1 => usize::MAX,

@@ -47,7 +47,7 @@ pub const TABLE: &[Command] = &[
     row("select", select).arity(2).flags(QUIET).with_trait(Trait::Selects).for_session(),
 ];
 
-/// AUTH [username] password
+/// `AUTH [username] password`
 fn auth(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let (user, password) = match args.len() {
         2 if cx.config.users().default_user().takes_any_password() => {
@@ -149,7 +149,7 @@ pub(crate) fn is_attribute(text: &[u8]) -> bool {
     text.iter().take_while(|&&byte| byte != 0).all(u8::is_ascii_graphic)
 }
 
-/// PING [message]
+/// `PING [message]`
 fn ping(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     match args.len() {
         // A subscriber's replies look like messages.

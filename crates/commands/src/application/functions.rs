@@ -1,7 +1,7 @@
 //! Functions: FCALL, FUNCTION.
 //!
 //! The engine runs the code of libraries, and knows their functions (`engine/src/functions.rs`). The node keeps the code for
-//! all cores and for replicas ([`Functions`]).
+//! all cores and for replicas ([`crate::state::functions::Functions`]).
 
 use crate::application::scripting::{call, is_flush, kill_here, killed, read_only_call};
 use crate::error::CommandError;

@@ -179,12 +179,12 @@ fn send(cx: &mut Exec<'_>, shard: bool, args: Args<'_>, reply: &mut Reply) {
     reply.integer(receivers as i64);
 }
 
-/// PUBSUB CHANNELS [pattern]
+/// `PUBSUB CHANNELS [pattern]`
 fn channels(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     list(cx, false, args, reply)
 }
 
-/// PUBSUB SHARDCHANNELS [pattern]
+/// `PUBSUB SHARDCHANNELS [pattern]`
 fn shardchannels(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     list(cx, true, args, reply)
 }

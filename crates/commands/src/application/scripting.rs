@@ -129,7 +129,7 @@ fn show(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
-/// SCRIPT DEBUG YES | SYNC | NO [engine]. There is no debugger.
+/// `SCRIPT DEBUG YES | SYNC | NO [engine]`. There is no debugger.
 fn debug(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     if args.len() > 4 {
         return Err(CommandError::unknown_or_arity("SCRIPT", args.get(1)));

@@ -159,7 +159,7 @@ fn whoami(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
     Ok(())
 }
 
-/// ACL CAT [category]
+/// `ACL CAT [category]`
 fn cat(_: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let names = match only_option(args)? {
         None => Categories::ALL.names().collect(),
@@ -177,7 +177,7 @@ fn only_option(args: Args<'_>) -> std::result::Result<Option<&[u8]>, CommandErro
     }
 }
 
-/// ACL GENPASS [bits]
+/// `ACL GENPASS [bits]`
 fn genpass(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let bits = only_option(args)?.map_or(Some(256), parse_integer).ok_or(CommandError::NotInteger)?;
     let bits = usize::try_from(bits).ok().filter(|bits| (1..=4096).contains(bits));

@@ -69,7 +69,7 @@ fn dump(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// RESTORE and RESTORE-ASKING key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]
+/// `RESTORE | RESTORE-ASKING key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]`
 fn restore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let options = Options::read(args)?;
     let key = cx.key(args, 1);

@@ -66,7 +66,7 @@ pub const TABLE: &[Command] = &[
         .acl(GEO),
 ];
 
-/// GEOADD key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]. The reply is the number of
+/// `GEOADD key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]`. The reply is the number of
 /// new members, with CH also of changed ones.
 fn geoadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut conditions = Conditions::default();
@@ -135,7 +135,7 @@ fn geoadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// GEODIST key member1 member2 [unit]
+/// `GEODIST key member1 member2 [unit]`
 fn geodist(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let unit = match args.len() {
         4 => Unit::Meters,

@@ -417,7 +417,7 @@ fn write_each(
     Ok(())
 }
 
-/// HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]
+/// `HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]`
 fn hscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (cursor, mut page) = collection::begin(cx, args)?;
     let (key, now) = (cx.key(args, 1), field_time(cx));

@@ -212,7 +212,7 @@ fn rename_unless(cx: &mut Exec, args: Args, keep_taken: bool) -> Result<bool, Co
     Ok(true)
 }
 
-/// COPY source destination [DB n] [REPLACE]
+/// `COPY source destination [DB n] [REPLACE]`
 fn copy(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (mut db, mut replace) = (cx.keys.db(), false);
     let mut i = 3;

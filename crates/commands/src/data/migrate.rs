@@ -66,7 +66,7 @@ fn keys(args: Args, each: &mut dyn FnMut(usize)) {
     }
 }
 
-/// MIGRATE host port key|"" db timeout [COPY] [REPLACE] [AUTH password | AUTH2 user password] [KEYS key ...]
+/// `MIGRATE host port key|"" db timeout [COPY] [REPLACE] [AUTH password | AUTH2 user password] [KEYS key ...]`
 fn migrate(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let migration = Migration::read(args)?;
     if cx.facts.routing.as_ref().is_some_and(|routing| routing.sync.is_on) {

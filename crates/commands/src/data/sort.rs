@@ -87,7 +87,7 @@ pub const TABLE: &[Command] = &[
         .acl(ACL),
 ];
 
-/// SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE destination]
+/// `SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE destination]`
 fn sort(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     run(cx, args, true, reply)
 }

@@ -187,7 +187,7 @@ pub const TABLE: &[Command] = &[
         .acl(ZSET),
 ];
 
-/// ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]. The reply is the number of new members;
+/// `ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]`. The reply is the number of new members;
 /// with CH also of changed ones; with INCR it is the new score.
 fn zadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     add(cx, args, reply, false)
@@ -326,12 +326,12 @@ fn write_score_of(reply: &mut Reply, set: Option<SortedSetRef>, member: &[u8]) {
     }
 }
 
-/// ZRANK key member [WITHSCORE]
+/// `ZRANK key member [WITHSCORE]`
 fn zrank(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     rank(cx, args, reply, "zrank", |rank, _| rank)
 }
 
-/// ZREVRANK key member [WITHSCORE]
+/// `ZREVRANK key member [WITHSCORE]`
 fn zrevrank(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     rank(cx, args, reply, "zrevrank", |rank, len| len - 1 - rank)
 }
@@ -368,7 +368,7 @@ fn rank(
     Ok(())
 }
 
-/// ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]
+/// `ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]`
 fn zscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (cursor, mut page) = collection::begin(cx, args)?;
     let key = cx.key(args, 1);

@@ -185,8 +185,8 @@ fn getrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET]
-/// [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]
+/// `SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET]
+/// [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]`
 fn set(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() == 3 {
         let key = cx.key(args, 1);
@@ -476,7 +476,7 @@ fn setrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// LCS key1 key2 [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]
+/// `LCS key1 key2 [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]`
 fn lcs(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut texts = [Vec::new(), Vec::new()];
     for (i, text) in texts.iter_mut().enumerate() {

@@ -1,6 +1,6 @@
 //! Work that a core does by itself, in bounded steps: expiry, compression, defragmentation, freeing, idle clients.
 //!
-//! The shell calls `handle_timer` each [`TICK_MS`] milliseconds, and `work_some` at the end of each turn. A snapshot
+//! The shell calls `handle_timer` each [`crate::TICK_MS`] milliseconds, and `work_some` at the end of each turn. A snapshot
 //! has a call of its own ([`Core::write_snapshot`]): it takes long, and whatever comes goes first.
 //! Every step is bounded by a count, so that no client waits for it; what is not done goes on the next time.
 //!

@@ -3,6 +3,7 @@
 //!
 //! A turn, as the shell drives it:
 //!
+//! ```text
 //!     begin_turn(now)
 //!       handle_share, catch_up   after input was taken, and before it runs (`order.rs`)
 //!       handle_accepted | handle_received | handle_big_received | handle_sent | handle_half_closed | handle_closed
@@ -11,6 +12,7 @@
 //!     poll_share, enter, catch_up   commands for several cores
 //!     seal(number)              rule R1: after this, and not before,
 //!     poll_message, poll_output, poll_control   what leaves
+//! ```
 //!
 //! 1. Nothing leaves the core but by the `poll_*` methods, and those give nothing before `seal`.
 //! 2. After a lock is released, everybody it made ready runs before any other command of this core.

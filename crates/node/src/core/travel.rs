@@ -1,8 +1,10 @@
 //! Batches: how commands for slots of other cores get there, in order (rule R8).
 //!
+//! ```text
 //!     A (connection)      B                     C
 //!     run, run, depart -> run, run, ----------> run
 //!     <----------------------- Done(replies, session) --'
+//! ```
 //!
 //! A connection has one batch out, so its commands take effect in the order in which they were sent,
 //! on whatever cores. This is how commands for one other core travel, and those that cannot be divided

@@ -1,7 +1,9 @@
 //! Slots of several cores for one runner (rule R5).
 //!
+//! ```text
 //!     runner ---entry: Lend--> home 0   locks, detaches --Lent--> runner: attach, run, detach --Return--> home 0
 //!                         '--> home 1   locks, detaches --Lent--^                             '--Return--> home 1
+//! ```
 //!
 //! The runner has the batch, and executes everything in one call: no lent slot is seen half done. Each home locks all
 //! of its slots at the entry's place, so that no two runners wait for each other.

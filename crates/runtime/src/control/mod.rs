@@ -1,8 +1,10 @@
 //! The control plane: async tasks for what may take milliseconds. Cluster bus, timers, replication links,
 //! files, admin.
 //!
+//! ```text
 //!     spawn_executor("bus", ..) --> a thread --> main(ctx) --> ctx.spawn(task), ctx.connect(..), ...
 //!                                                    '--> when it ends, kept tasks are cancelled
+//! ```
 //!
 //! An executor is one thread; its tasks never leave it and share its memory without locks. What computes for
 //! long, or waits for a disk in a call of its own, goes to `spawn_blocking`.

@@ -4,10 +4,12 @@
 //! A method of `Io` only notes what is wanted. `flush` makes the system calls, at the end of the turn or in `submit`. So
 //! things leave the core at the same points as with a ring, and the application hears of their ends in a later turn.
 //!
+//! ```text
 //!     send --> Queued --flush--> Ended --next turn--> on_sent
 //!                 '--> Blocked --the socket has room: send more--^
 //!
 //!     Open --close, hand over--> Closing --flush--> Leaving --next turn--> free, on_handed_over
+//! ```
 //!
 //! 1. Sockets are watched level-triggered, and each is read once a turn. So a request costs one `recv` and one `send`, and no
 //!    call that finds nothing.

@@ -4,10 +4,12 @@
 //! A connection receives by a multishot receive that stays armed. A pause, a direct receive and the end of the connection
 //! cancel this receive, wait for its last completion, and go on from there:
 //!
+//! ```text
 //!     Idle --arm--> Armed --cancel--> Cancelling --last completion--> Idle     (`update_operations` decides)
 //!
 //!     Open --close--> Closing: cancel each operation, count down to 0 --> Leaving: close the file --> free
 //!          --hand over--^                                                                '--> on_handed_over
+//! ```
 //!
 //! 1. `inflight` counts the operations of a connection whose completion (or, for quiet sends, whose silence)
 //!    is still to come. The file is closed and the slot freed only at 0.

@@ -4,11 +4,13 @@
 //! The application (`server` over the pure `node`) is a set of callbacks; it never waits and never sees a
 //! socket. A turn of the ring's loop:
 //!
+//! ```text
 //!     completions --> on_accept, on_data, on_direct, on_closed, on_wake
 //!                 --> on_sent for what this turn's look at the ring shows as gone
 //!                 --> on_timer where the deadline has passed
 //!                 --> end_of_turn: seal, then send (R1), push messages, wake peers
 //!                 --> may_sleep (R6), then one io_uring_enter: submits everything, waits for the next
+//! ```
 //!
 //! 1. With a ring, a turn is one system call, and accepting costs a few more. With epoll, each receive and each send is one, too.
 //! 2. A connection has at most one send under way. Short sends are continued here.

@@ -1,8 +1,10 @@
 //! Serves the console: the files of its page, and the JSON that the page asks for.
 //!
+//! ```text
 //!     /api/nodes, history, slots, keys, clients --> the user's Viewer --> Peers --> all nodes, as that user
 //!     /api/browse, value                        --> the same, for one node at a time, and nothing is kept
 //!     /api/timeline                             --> the Recorder, which watches this node all the time
+//! ```
 //!
 //! 1. Users share nothing that came from a node: each login has its own cache and its own connections. A change of the users
 //!    makes them start anew.

@@ -1,7 +1,9 @@
 //! The admin port: HTTP for Prometheus, probes and the console, on an executor that does nothing else.
 //!
+//! ```text
 //!     accept --> connection --> routes --> /health/*   asks every core, as `ringslot health` does
 //!                                  '-- login --> /metrics, console --> Client --inquiry--> a core
+//! ```
 //!
 //! 1. The port only reads, and only what ACL allows the user of the request.
 //! 2. Everything has a bound: connections, requests that are worked on, the time for each step, and the inquiries that the

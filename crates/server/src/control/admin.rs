@@ -1,8 +1,10 @@
 //! The admin executor: changes the configuration, writes files, gets memory for the cores, and stops the node. No other
 //! thread changes the configuration.
 //!
+//! ```text
 //!     CONFIG SET: core --request--> here: change a copy, publish version n --> all cores, the bus
 //!                 core <--- +OK --- when all have acknowledged n (rule R3) <-------'
+//! ```
 //!
 //! 1. A reply that depends on a configuration leaves when every core and the bus use it.
 //! 2. A command works on a copy of the configuration. So a command that fails changes nothing.

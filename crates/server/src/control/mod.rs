@@ -1,5 +1,6 @@
 //! The control plane: everything that runs beside the data cores, on two executors of its own.
 //!
+//! ```text
 //!     bus          runs the cluster and its bus, on a thread that does nothing else (rule R12)
 //!     admin        changes the configuration, writes files, gets memory for the cores, stops the node
 //!     certificates reads the files of TLS again, on the thread of `admin`
@@ -13,6 +14,7 @@
 //!     relay_link   makes the links of the cores to the primary, on the thread of `admin`
 //!     dial         connects to the client port of another node, for any of these and for the console
 //!     stream       is a connection of any of these: plain, or encrypted
+//! ```
 //!
 //! `bus`, `admin` and `hub` have one mailbox each for messages from the cores and from each other (`messages.rs`).
 

@@ -26,7 +26,7 @@ pub(super) struct Keys<'a> {
     size: usize,
 }
 
-/// DEBUG POPULATE count [prefix] [size]
+/// `DEBUG POPULATE count [prefix] [size]`
 pub(super) fn parse(args: Args<'_>) -> Result<Keys<'_>, CommandError> {
     let number = |at: usize| {
         let number = parse_integer(args.get(at)).and_then(|number| u64::try_from(number).ok());

@@ -9,7 +9,7 @@ use crate::state::subscribers::Seat;
 use crate::state::tracking::{Options, Tracker};
 use resp::{parse_integer, Args, Reply};
 
-/// CLIENT TRACKING ON | OFF [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]
+/// `CLIENT TRACKING ON | OFF [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]`
 ///
 /// Returns the options, and the prefixes in the order in which they were sent. The other client's seat is not known yet.
 fn options(args: Args<'_>) -> Result<(Options, Vec<&[u8]>)> {

@@ -50,7 +50,7 @@ pub(super) fn argetrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
     Ok(())
 }
 
-/// ARLASTITEMS key count [REV]: what stands at the indexes before the cursor.
+/// `ARLASTITEMS key count [REV]`: what stands at the indexes before the cursor.
 pub(super) fn arlastitems(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let Ok(count @ 1..) = u64::try_from(parse_integer(args.get(2)).ok_or(ArrayError::Count)?) else {
         reply.array(0);
@@ -93,7 +93,7 @@ pub(super) fn arnext(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// ARINFO key [FULL]
+/// `ARINFO key [FULL]`
 pub(super) fn arinfo(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let is_full = args.len() == 3 && is(args.get(2), "FULL");
     if args.len() > 2 && !is_full {

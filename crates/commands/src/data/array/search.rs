@@ -91,8 +91,8 @@ pub(super) fn arscan(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Listing { from, to, limit, with_values: true }.write(reply, array_of(cx, args)?, |_| Ok(true))
 }
 
-/// ARGREP key start end (EXACT string | MATCH string | GLOB pattern | RE pattern) ... [AND | OR] [LIMIT limit] [WITHVALUES]
-/// [NOCASE]: indexes, or pairs of an index and an element.
+/// `ARGREP key start end (EXACT string | MATCH string | GLOB pattern | RE pattern) ... [AND | OR] [LIMIT limit] [WITHVALUES]
+/// [NOCASE]`: indexes, or pairs of an index and an element.
 pub(super) fn argrep(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     // `None` is the last index of the array.
     let bound = |at| match args.get(at) {

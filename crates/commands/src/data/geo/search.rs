@@ -66,7 +66,7 @@ impl Kind {
     }
 }
 
-/// GEORADIUS key longitude latitude radius unit [options]
+/// `GEORADIUS key longitude latitude radius unit [options]`
 pub(super) fn georadius(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     search(cx, args, Kind::Radius { stores: true }, reply)
 }
@@ -76,7 +76,7 @@ pub(super) fn georadius_ro(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outc
     search(cx, args, Kind::Radius { stores: false }, reply)
 }
 
-/// GEORADIUSBYMEMBER key member radius unit [options]
+/// `GEORADIUSBYMEMBER key member radius unit [options]`
 pub(super) fn georadiusbymember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     search(cx, args, Kind::ByMember { stores: true }, reply)
 }
@@ -86,9 +86,10 @@ pub(super) fn georadiusbymember_ro(cx: &mut Exec, args: Args, reply: &mut Reply)
     search(cx, args, Kind::ByMember { stores: false }, reply)
 }
 
-/// GEOSEARCH key FROMMEMBER member | FROMLONLAT longitude latitude
-/// BYRADIUS radius unit | BYBOX width height unit, or instead of both BYPOLYGON count longitude latitude [...]
-/// [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]
+/// `GEOSEARCH key FROMMEMBER member | FROMLONLAT longitude latitude BYRADIUS radius unit | BYBOX width height unit
+/// [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]`
+///
+/// `BYPOLYGON count longitude latitude ...` may stand in place of the centre and the shape.
 pub(super) fn geosearch(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     search(cx, args, Kind::Search, reply)
 }

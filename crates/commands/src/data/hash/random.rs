@@ -12,7 +12,7 @@ use datatypes::hash::HashRef;
 use datatypes::listpack::Item;
 use resp::{parse_integer, Args, Reply};
 
-/// HRANDFIELD key [count [WITHVALUES]]. A positive count asks for different fields, a negative one for so many
+/// `HRANDFIELD key [count [WITHVALUES]]`. A positive count asks for different fields, a negative one for so many
 /// draws.
 pub(super) fn hrandfield(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (key, now) = (cx.key(args, 1), field_time(cx));

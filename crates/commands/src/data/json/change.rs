@@ -190,7 +190,7 @@ pub(super) fn inserting(args: Args<'_>) -> Request<'_> {
     Ok((args.get(2), Write::Insert(Some(integer(args.get(3))?), Fragment::parse_all(args.from(4).iter())?)))
 }
 
-/// JSON.ARRPOP key [path [index]]
+/// `JSON.ARRPOP key [path [index]]`
 pub(super) fn arrpop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     change(cx, args, popping(args), (Event::JSON_ARRPOP, "array"), reply)
 }
@@ -211,7 +211,7 @@ pub(super) fn trimming(args: Args<'_>) -> Request<'_> {
     Ok((args.get(2), Write::Trim(integer(args.get(3))?, integer(args.get(4))?)))
 }
 
-/// JSON.CLEAR key [path]: how many values were cleared.
+/// `JSON.CLEAR key [path]`: how many values were cleared.
 pub(super) fn clear(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ((path, write), key) = (clearing(args)?, cx.key(args, 1));
     let plan = apply(cx, (args, key), (&parse_path(cx, path)?, &write), Event::JSON_CLEAR)?;
@@ -259,7 +259,7 @@ fn computing(args: Args<'_>, arithmetic: Arithmetic) -> Request<'_> {
     Ok((args.get(2), Write::Compute(arithmetic, number)))
 }
 
-/// JSON.STRAPPEND key [path] string
+/// `JSON.STRAPPEND key [path] string`
 pub(super) fn strappend(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     change(cx, args, appending_string(args), (Event::JSON_STRAPPEND, "string"), reply)
 }

@@ -151,7 +151,7 @@ impl<'a> Values<'a> {
     }
 }
 
-/// JSON.RESP key [path]
+/// `JSON.RESP key [path]`
 pub(super) fn resp(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (name, key, for_valkey) = (last_path(args, 2)?, cx.key(args, 1), is_for_valkey(cx));
     let (path, budget) = (parse_path(cx, name)?, &mut Budget::limited());

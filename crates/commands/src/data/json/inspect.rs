@@ -75,18 +75,18 @@ fn write_count(container: Json<'_>, _: &mut Budget, reply: &mut Reply) -> Outcom
     Ok(())
 }
 
-/// JSON.ARRLEN key [path]
+/// `JSON.ARRLEN key [path]`
 pub(super) fn arrlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     inspect(cx, (args, last_path(args, 2)?), (ARRAY, Missing::NullForKey), reply, write_count)
 }
 
-/// JSON.OBJLEN key [path]
+/// `JSON.OBJLEN key [path]`
 pub(super) fn objlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let missing = if is_for_valkey(cx) { Missing::NullForKey } else { Missing::Null };
     inspect(cx, (args, last_path(args, 2)?), (OBJECT, missing), reply, write_count)
 }
 
-/// JSON.STRLEN key [path]: the length in bytes.
+/// `JSON.STRLEN key [path]`: the length in bytes.
 pub(super) fn strlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     inspect(cx, (args, last_path(args, 2)?), (STRING, Missing::NullForKey), reply, |string, budget, reply| {
         budget.read(string.text_len())?;
@@ -95,7 +95,7 @@ pub(super) fn strlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     })
 }
 
-/// JSON.OBJKEYS key [path]
+/// `JSON.OBJKEYS key [path]`
 pub(super) fn objkeys(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let missing = if is_for_valkey(cx) { Missing::NullOrEmpty } else { Missing::Null };
     inspect(cx, (args, last_path(args, 2)?), (OBJECT, missing), reply, |object, budget, reply| {
@@ -109,7 +109,7 @@ pub(super) fn objkeys(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     })
 }
 
-/// JSON.ARRINDEX key path value [start [stop]]
+/// `JSON.ARRINDEX key path value [start [stop]]`
 pub(super) fn arrindex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() > 6 {
         return Err(CommandError::Syntax);
@@ -129,7 +129,7 @@ pub(super) fn arrindex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome 
     })
 }
 
-/// JSON.TYPE key [path]. For Redis, RESP3 has one more array around the reply.
+/// `JSON.TYPE key [path]`. For Redis, RESP3 has one more array around the reply.
 pub(super) fn type_of(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (path, key) = (parse_path(cx, last_path(args, 2)?)?, cx.key(args, 1));
     let is_wrapped = reply.is_resp3() && !is_for_valkey(cx);
@@ -149,13 +149,13 @@ pub(super) fn type_of(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// JSON.DEBUG MEMORY key [path]
+/// `JSON.DEBUG MEMORY key [path]`
 pub(super) fn debug_memory(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let null_without_key = is_for_valkey(cx);
     measure(cx, args, null_without_key, reply, |value, _| Ok(value.memory()))
 }
 
-/// JSON.DEBUG FIELDS key [path]: the members and elements at all levels, or 1 for a scalar.
+/// `JSON.DEBUG FIELDS key [path]`: the members and elements at all levels, or 1 for a scalar.
 pub(super) fn debug_fields(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     measure(cx, args, true, reply, |value, budget| match value.is_array() || value.is_object() {
         true => Ok(extent(value, budget)?.0),

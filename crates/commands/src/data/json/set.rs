@@ -150,7 +150,7 @@ pub(super) fn merging(args: Args<'_>) -> Request<'_> {
     }
 }
 
-/// JSON.DEL key [path]: how many values were removed.
+/// `JSON.DEL key [path]`: how many values were removed.
 pub(super) fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let ((path, write), key) = (deleting(args)?, cx.key(args, 1));
     let path = parse_path(cx, path)?;

@@ -21,12 +21,12 @@ use keyspace::{Key, Readable, Stored};
 use resp::{format_integer, Args, Reply};
 use std::ops::Range;
 
-/// LPOP key [count]
+/// `LPOP key [count]`
 pub(super) fn lpop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     pop(cx, args, reply, End::Front)
 }
 
-/// RPOP key [count]
+/// `RPOP key [count]`
 pub(super) fn rpop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     pop(cx, args, reply, End::Back)
 }

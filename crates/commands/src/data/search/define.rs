@@ -133,7 +133,7 @@ fn check_index(cx: &Exec<'_>, args: Args<'_>, at: usize) -> Outcome {
     cx.session.stream.as_ref().map_or_else(|| index_of(cx, args, at).map(drop), |_| Ok(()))
 }
 
-/// FT.CREATE index [options] SCHEMA field ...
+/// `FT.CREATE index [options] SCHEMA field ...`
 fn check_create(cx: &Exec<'_>, args: Args<'_>) -> Outcome {
     check_cluster(cx)?;
     match cx.session.db {
@@ -163,7 +163,7 @@ fn creation_of(definition: &Definition) -> Vec<Vec<u8>> {
     [vec![b"FT.CREATE".to_vec()], definition.arguments()].concat()
 }
 
-/// FT.SYNUPDATE index group [SKIPINITIALSCAN] term [term ...]
+/// `FT.SYNUPDATE index group [SKIPINITIALSCAN] term [term ...]`
 fn add_synonyms(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Vec<Vec<u8>>> {
     let mut logged = as_sent(args);
     match catalog.find(args.get(1)) {
@@ -179,7 +179,7 @@ fn add_synonyms(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Out
     Ok(logged)
 }
 
-/// FT.ALTER index [SKIPINITIALSCAN] SCHEMA ADD field ...
+/// `FT.ALTER index [SKIPINITIALSCAN] SCHEMA ADD field ...`
 fn alter(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Vec<Vec<u8>>> {
     let index = catalog.find(args.get(1)).ok_or_else(|| unknown_index(visit.config, args.get(1)))?;
     let definition = index.definition.altered(family_of_sender(visit), args.from(1).iter())?;
@@ -235,7 +235,7 @@ fn unalias(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<
     Ok(as_sent(args))
 }
 
-/// FT.DROPINDEX index [DD]. Returns the query that deletes the keys, if they are to go.
+/// `FT.DROPINDEX index [DD]`. Returns the query that deletes the keys, if they are to go.
 pub(super) fn deletion(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
     if args.len() > 3 || args.try_get(2).is_some_and(|option| !option.eq_ignore_ascii_case(b"dd")) {
         return Err(CommandError::Syntax);

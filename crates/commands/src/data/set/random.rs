@@ -17,7 +17,7 @@ use std::mem;
 /// The greatest number of members in one SREM of the log.
 const BATCH: usize = 1024;
 
-/// SPOP key [count]
+/// `SPOP key [count]`
 pub(super) fn spop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     match args.len() {
         2 => pop_one(cx, args, reply),
@@ -94,7 +94,7 @@ fn pop_several(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// SRANDMEMBER key [count]. A positive count asks for different members, a negative one for so many draws.
+/// `SRANDMEMBER key [count]`. A positive count asks for different members, a negative one for so many draws.
 pub(super) fn srandmember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() > 3 {
         return Err(CommandError::Syntax);

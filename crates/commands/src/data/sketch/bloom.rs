@@ -81,7 +81,7 @@ impl Options {
     }
 }
 
-/// BF.RESERVE key error_rate capacity [EXPANSION expansion] [NONSCALING]
+/// `BF.RESERVE key error_rate capacity [EXPANSION expansion] [NONSCALING]`
 pub(super) fn reserve(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (mut options, mut at) = (Options::default(), 4);
     options.set_error_rate(args.get(2))?;
@@ -116,7 +116,7 @@ pub(super) fn madd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     add_all(cx, (args, 2), Some(Options::default()), reply)
 }
 
-/// BF.INSERT key [CAPACITY capacity] [ERROR error] [EXPANSION expansion] [NOCREATE] [NONSCALING] ITEMS item [item ...]
+/// `BF.INSERT key [CAPACITY capacity] [ERROR error] [EXPANSION expansion] [NOCREATE] [NONSCALING] ITEMS item [item ...]`
 pub(super) fn insert(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut options = Options::default();
     let (first, may_make) = insert_options(args, |name, value| match value {

@@ -111,12 +111,12 @@ fn add_one(cx: &mut Exec, args: Args, reply: &mut Reply, adding: Adding) -> Outc
     Ok(())
 }
 
-/// CF.INSERT key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]
+/// `CF.INSERT key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]`
 pub(super) fn insert(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     add_all(cx, args, reply, Adding::Always)
 }
 
-/// CF.INSERTNX key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]
+/// `CF.INSERTNX key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]`
 pub(super) fn insertnx(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     add_all(cx, args, reply, Adding::IfNew)
 }

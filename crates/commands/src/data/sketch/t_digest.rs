@@ -89,7 +89,7 @@ pub(super) fn reset(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// TDIGEST.MERGE destination numkeys source [source ...] [COMPRESSION compression] [OVERRIDE]
+/// `TDIGEST.MERGE destination numkeys source [source ...] [COMPRESSION compression] [OVERRIDE]`
 pub(super) fn merge(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (key, keys) = (cx.key(args, 1), source_keys(args)?);
     let (mut at, mut wanted, mut overrides) = (keys.end, None, false);

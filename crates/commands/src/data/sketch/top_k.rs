@@ -87,7 +87,7 @@ pub(super) fn count(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// TOPK.LIST key [WITHCOUNT]
+/// `TOPK.LIST key [WITHCOUNT]`
 pub(super) fn list(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let with_counts = args.len() > 2;
     if args.len() > 3 || with_counts && !args.get(2).eq_ignore_ascii_case(b"withcount") {

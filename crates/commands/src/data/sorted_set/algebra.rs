@@ -36,17 +36,17 @@ enum Operation {
 }
 use Operation::{Count, Difference, Intersection, Union};
 
-/// ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]
+/// `ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]`
 pub(super) fn zunion(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Union, "zunion")
 }
 
-/// ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]
+/// `ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]`
 pub(super) fn zinter(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Intersection, "zinter")
 }
 
-/// ZDIFF numkeys key [key ...] [WITHSCORES]. The reply has the elements that are only in the first set.
+/// `ZDIFF numkeys key [key ...] [WITHSCORES]`. The reply has the elements that are only in the first set.
 pub(super) fn zdiff(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Difference, "zdiff")
 }

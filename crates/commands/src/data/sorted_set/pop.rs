@@ -57,12 +57,12 @@ fn popped(set: SortedSetRef<'_>, args: Args<'_>) -> Option<usize> {
     args.try_get(2).map_or(Some(1), |count| not_below(0, count)).map(|count| count.min(set.len()))
 }
 
-/// ZPOPMIN key [count]
+/// `ZPOPMIN key [count]`
 pub(super) fn zpopmin(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     pop(cx, args, reply, End::Min)
 }
 
-/// ZPOPMAX key [count]
+/// `ZPOPMAX key [count]`
 pub(super) fn zpopmax(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     pop(cx, args, reply, End::Max)
 }

@@ -11,7 +11,7 @@ use crate::framework::Exec;
 use datatypes::sorted_set::SortedSetRef;
 use resp::{parse_integer, Args, Reply};
 
-/// ZRANDMEMBER key [count [WITHSCORES]]. A positive count asks for different members, a negative one for so many
+/// `ZRANDMEMBER key [count [WITHSCORES]]`. A positive count asks for different members, a negative one for so many
 /// draws.
 pub(super) fn zrandmember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);

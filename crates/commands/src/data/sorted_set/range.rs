@@ -142,22 +142,22 @@ impl<'a> Query<'a> {
     }
 }
 
-/// ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]
+/// `ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`
 pub(super) fn zrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Form { by: None, reverse: None })
 }
 
-/// ZREVRANGE key start stop [WITHSCORES]
+/// `ZREVRANGE key start stop [WITHSCORES]`
 pub(super) fn zrevrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Form::new(By::Rank, true))
 }
 
-/// ZRANGEBYSCORE key min max [WITHSCORES] [LIMIT offset count]
+/// `ZRANGEBYSCORE key min max [WITHSCORES] [LIMIT offset count]`
 pub(super) fn zrangebyscore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Form::new(By::Score, false))
 }
 
-/// ZREVRANGEBYSCORE key max min [WITHSCORES] [LIMIT offset count]
+/// `ZREVRANGEBYSCORE key max min [WITHSCORES] [LIMIT offset count]`
 pub(super) fn zrevrangebyscore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     answer(cx, args, reply, Form::new(By::Score, true))
 }
@@ -190,7 +190,7 @@ fn answer(cx: &mut Exec, args: Args, reply: &mut Reply, form: Form) -> Outcome {
     Ok(())
 }
 
-/// ZRANGESTORE dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]. The reply is the number of stored
+/// `ZRANGESTORE dst src min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]`. The reply is the number of stored
 /// members.
 pub(super) fn zrangestore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let query = Query::parse(args, 2, Form { by: None, reverse: None }, true)?;

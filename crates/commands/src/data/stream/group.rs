@@ -97,7 +97,7 @@ fn possible(entries_read: Option<u64>, stream: &StreamLarge) -> Option<u64> {
     entries_read.map(|read| read.min(stream.counters().entries_added))
 }
 
-/// XGROUP CREATE key group id | $ [MKSTREAM] [ENTRIESREAD entries-read]
+/// `XGROUP CREATE key group id | $ [MKSTREAM] [ENTRIESREAD entries-read]`
 pub(super) fn create(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let Options { mkstream, entries_read } = Options::read(args, true)?;
     let key = cx.key(args, 2);

@@ -67,7 +67,7 @@ impl<'a> Listing<'a> {
     }
 }
 
-/// XPENDING key group [[IDLE min-idle-time] start end count [consumer]]
+/// `XPENDING key group [[IDLE min-idle-time] start end count [consumer]]`
 pub(super) fn xpending(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let listing = match args.len() {
         3 => None,
@@ -168,8 +168,8 @@ fn read_claim(args: Args, min_idle: i64, now: i64) -> Result<(Claim, StreamId), 
     Ok((claim, last_id))
 }
 
-/// XCLAIM key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-ms] [RETRYCOUNT count] [FORCE]
-/// [JUSTID] [LASTID id]
+/// `XCLAIM key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-ms] [RETRYCOUNT count] [FORCE]
+/// [JUSTID] [LASTID id]`
 pub(super) fn xclaim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let now = cx.now.unix_ms() as i64;
     let (key, group, name) = (cx.key(args, 1), args.get(2), args.get(3));
@@ -292,7 +292,7 @@ fn read_autoclaim(args: Args) -> Result<(Claim, StreamId, i64), CommandError> {
     Ok((claim, start, count))
 }
 
-/// XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]. The reply has the id where to
+/// `XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]`. The reply has the id where to
 /// continue, the claimed entries, and the ids of pending entries that were dropped because they are no longer in
 /// the stream.
 pub(super) fn xautoclaim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {

@@ -17,7 +17,7 @@ fn write_numbers(reply: &mut Reply, pairs: &[(&str, u64)]) {
     }
 }
 
-/// TS.INFO key [DEBUG]
+/// `TS.INFO key [DEBUG]`
 pub(super) fn info(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (key, is_debug) = (cx.key(args, 1), args.len() == 3 && is(args.get(2), "DEBUG"));
     if args.len() > 2 && !is_debug {

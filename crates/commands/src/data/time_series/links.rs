@@ -128,7 +128,7 @@ fn link(cx: &mut Exec, source: Key, destination: Key, rules: Vec<Rule>) {
     }
 }
 
-/// TS.CREATERULE sourceKey destKey AGGREGATION aggregator bucketDuration [alignTimestamp]
+/// `TS.CREATERULE sourceKey destKey AGGREGATION aggregator bucketDuration [alignTimestamp]`
 pub(super) fn createrule(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() > 7 || !is(args.get(3), "AGGREGATION") {
         return Err(CommandError::WrongArity("ts.createrule"));

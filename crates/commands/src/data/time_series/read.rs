@@ -68,7 +68,7 @@ fn write_range(range: &Range, series: &Series, latest: Option<Sample>, reply: &m
     Ok(count.map(drop).inspect_err(|_| reply.truncate(before))?)
 }
 
-/// TS.GET key [LATEST]
+/// `TS.GET key [LATEST]`
 pub(super) fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let wants_latest = args.len() == 3 && is(args.get(2), "LATEST");
     if args.len() > 2 && !wants_latest {

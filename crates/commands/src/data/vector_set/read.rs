@@ -40,7 +40,7 @@ pub(super) fn vgetattr(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome 
     Ok(())
 }
 
-/// VEMB key element [RAW]
+/// `VEMB key element [RAW]`
 pub(super) fn vemb(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if !args.iter().skip(3).all(|option| is(option, "RAW")) {
         return Err(VectorError::Invalid("option").into());
@@ -91,7 +91,7 @@ pub(super) fn vinfo(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// VLINKS key element [WITHSCORES]: the neighbours in each layer, from the top.
+/// `VLINKS key element [WITHSCORES]`: the neighbours in each layer, from the top.
 pub(super) fn vlinks(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() > 4 || args.try_get(3).is_some_and(|option| !is(option, "WITHSCORES")) {
         return Err(CommandError::WrongArity("VLINKS"));
@@ -107,7 +107,7 @@ pub(super) fn vlinks(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
-/// VRANDMEMBER key [count]. A positive count asks for different elements, a negative one for so many draws.
+/// `VRANDMEMBER key [count]`. A positive count asks for different elements, a negative one for so many draws.
 pub(super) fn vrandmember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() > 3 {
         return Err(CommandError::WrongArity("VRANDMEMBER"));
@@ -154,7 +154,7 @@ pub(super) fn vrandmember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outco
     Ok(())
 }
 
-/// VRANGE key start end [count]: the names in a range, in the order of their bytes. A negative count asks for all.
+/// `VRANGE key start end [count]`: the names in a range, in the order of their bytes. A negative count asks for all.
 pub(super) fn vrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     if args.len() > 5 {
         return Err(CommandError::WrongArity("VRANGE"));

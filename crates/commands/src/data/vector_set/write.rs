@@ -70,7 +70,7 @@ impl<'a> Addition<'a> {
     }
 }
 
-/// VADD key [REDUCE dim] (FP32 blob | VALUES count value ...) element [CAS] [NOQUANT | Q8 | BIN] [EF ef] [SETATTR json] [M m]:
+/// `VADD key [REDUCE dim] (FP32 blob | VALUES count value ...) element [CAS] [NOQUANT | Q8 | BIN] [EF ef] [SETATTR json] [M m]`:
 /// whether the element is new.
 pub(super) fn vadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut new = Addition::parse(args)?;

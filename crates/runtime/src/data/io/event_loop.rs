@@ -1,6 +1,8 @@
 //! The loop of one core with io_uring: it takes what the kernel has completed, calls the application, and sleeps.
 //!
+//! ```text
 //!     take_turn: completions --> on_data, on_sent, ..   end_of_turn: the application's requests   sleep: one enter submits and waits
+//! ```
 
 use super::*;
 use crate::clock;

@@ -1,8 +1,10 @@
 //! Asks another node as an operator would, over its client port, for what the bus has no message.
 //!
+//! ```text
 //!     connect, [AUTH], CLUSTER FAILOVER [FORCE] --> the log      (`cluster::succession`)
 //!     connect, [AUTH], CLUSTER NODES ------------> its text      (`cluster::inheritance`)
 //!     connect, [AUTH], CLUSTER MIGRATESLOTS -----> a job         (CLUSTER MIGRATION IMPORT)
+//! ```
 //!
 //! The state machine sees a failover on the bus, so it gets an event only if the replica refuses.
 

@@ -1,7 +1,9 @@
 //! The TLS connections of one core, between the ring and the node. The ring sees cipher text only, and the node plain text.
 //!
+//! ```text
 //!     accepted on a TLS port --> Handshakes --done--> Links: the node hears of the client --> closed, or handed over
 //!                                    '--failed, too slow, too many--> a line in the log
+//! ```
 //!
 //! 1. The node knows nothing of a client before its handshake is done and the last message of that has been sent. From then on
 //!    only replies and the closing record are sent, so the ring has a send under way only if the node has one.
