@@ -143,7 +143,7 @@ fn add_or_create(cx: &mut Exec, key: Key, named: &Named, addition: Addition) -> 
     if let Some(added) = add_to(cx, key, addition)? {
         return Ok(added);
     }
-    let (options, rules) = (named.over(defaults(cx.config)), links::rules_of_policy(cx, &key)?);
+    let (options, rules) = (named.over(defaults(cx.config)), links::rules_of_policy(cx, &key, named)?);
     make(cx, key, options, named.labels());
     links::follow_policy(cx, key, rules, named);
     Ok(add_to(cx, key, addition)?.expect("it was made"))

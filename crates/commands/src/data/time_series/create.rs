@@ -13,7 +13,7 @@ use resp::{Args, Reply};
 use timeseries::{Options, Policy, Series};
 
 /// The most labels of a series.
-const MOST_LABELS: usize = 1_024;
+pub(super) const MOST_LABELS: usize = 1_024;
 
 /// The options that a command names.
 #[derive(Default)]

@@ -4,7 +4,7 @@
 //! both are restored. In a cluster both keys have one slot, unless the node has all slots and allows commands on several.
 
 use super::access::{change, existing, foresee, natural, series_of};
-use super::create::{defaults, make, Named};
+use super::create::{defaults, make, Named, MOST_LABELS};
 use super::{request, Outcome};
 use crate::error::CommandError;
 use crate::framework::further::Outlook;
@@ -18,6 +18,8 @@ use timeseries::{Aggregator, Buckets, Change, Compacted, Options, Rule, Sample, 
 
 /// The option of a command on a source that leaves the destinations as they are.
 pub(super) const NO_COMPACTION: &str = "NOCOMPACT";
+/// The labels that a destination of `ts-compaction-policy` has beside those of its source.
+const ADDED_LABELS: [&str; 2] = ["aggregation", "time_bucket"];
 
 fn name_ends(series: Option<&Series>, each: &mut dyn FnMut(&[u8])) {
     let Some(series) = series else { return };
@@ -210,28 +212,33 @@ pub(super) fn destination_of(key: &[u8], rule: &Compaction) -> Vec<u8> {
 }
 
 /// Returns the rules of `ts-compaction-policy` for a new series, each with its destination. Fails if one of these cannot be made.
-pub(super) fn rules_of_policy(cx: &Exec, key: &Key) -> Outcome<Vec<(Compaction, Vec<u8>)>> {
-    let rules =
-        cx.config.series_compactions().into_iter().map(|rule| (rule, destination_of(key.bytes, &rule)));
+pub(super) fn rules_of_policy(cx: &Exec, key: &Key, named: &Named) -> Outcome<Vec<(Compaction, Vec<u8>)>> {
+    let (policy, most) = (cx.config.series_compactions(), MOST_LABELS - ADDED_LABELS.len());
+    if !policy.is_empty() && named.labels().len() > most {
+        return Err(CommandError::of_series(&format!(
+            "with ts-compaction-policy, a new series has at most {most} labels"
+        )));
+    }
+    let rules = policy.into_iter().map(|rule| (rule, destination_of(key.bytes, &rule)));
     rules.map(|rule| check_destination(cx, key, &rule.1).map(|()| rule)).collect()
 }
 
 /// Gives a new series these rules, and makes their destinations. A destination that an earlier series of this name has left gets
-/// its rule again. Any other key that exists is left alone.
+/// its rule again. Any other key that exists is left alone. Of several rules with one destination, the first counts.
+///
+/// The log gets TS.CREATE and TS.CREATERULE, so this must do nothing that these refuse.
 pub(super) fn follow_policy(cx: &mut Exec, key: Key, policy: Vec<(Compaction, Vec<u8>)>, named: &Named) {
-    let mut rules = Vec::new();
+    let mut rules: Vec<Rule> = Vec::new();
+    let is_left = |series: &Series| series.source() == Some(key.bytes) && series.rules().is_empty();
     for (Compaction { aggregator, duration, retention, align }, name) in policy {
         let destination = cx.keys.locate(&name);
-        let found = cx
-            .keys
-            .find_for_write(&destination)
-            .map(|entry| series_of(entry).and_then(Series::source) == Some(key.bytes));
-        if found == Some(false) {
+        let found = cx.keys.find_for_write(&destination).map(|entry| series_of(entry).is_some_and(is_left));
+        if found == Some(false) || rules.iter().any(|rule| *rule.destination == *name) {
             continue;
         }
         let [name_in_label, bucket, alignment] =
             [aggregator.to_uppercase(), duration.to_string(), align.to_string()];
-        let more = [("aggregation", &name_in_label), ("time_bucket", &bucket)];
+        let more = ADDED_LABELS.into_iter().zip([&name_in_label, &bucket]);
         let more = more.map(|(name, value)| (name.as_bytes().into(), value.as_bytes().into()));
         if found.is_none() {
             make(

@@ -80,6 +80,30 @@ fn the_log_has_what_the_clock_and_the_configuration_have_decided() {
 }
 
 #[test]
+fn a_replica_can_apply_all_that_a_policy_makes() {
+    let (mut primary, mut replica) = (TestNode::new(), TestNode::new());
+    replica.follow_a_primary();
+    primary.configure("ts-compaction-policy", "avg:1M:1h;avg:60s:30d;max:1s:0m");
+    let with_labels = |count| {
+        format!("TS.ADD k 1 1 LABELS{}", (0..count).map(|at| format!(" l{at} v")).collect::<String>())
+    };
+    primary.check(
+        &with_labels(1_023),
+        "-ERR TSDB: with ts-compaction-policy, a new series has at most 1022 labels",
+    );
+    for line in [&with_labels(1_022), "DEL k", "TS.ADD k 1 1"] {
+        primary.run(line);
+        for command in primary.take_log(line).split(" ; ") {
+            assert!(!replica.run(command).starts_with('-'), "{command}");
+        }
+        for key in ["k", "k_AVG_60000", "k_MAX_1000"] {
+            assert_eq!(primary.run_args(&["DUMP", key]), replica.run_args(&["DUMP", key]));
+        }
+    }
+    assert!(primary.run("TS.INFO k_AVG_60000").contains("retentionTime :3600000"));
+}
+
+#[test]
 fn ranges_have_buckets_and_filters() {
     check(
         &mut TestNode::new(),

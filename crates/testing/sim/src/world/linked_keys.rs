@@ -7,8 +7,9 @@ use super::{catch_panic, Failure, World};
 use crate::client::encode;
 use node::Random;
 
-/// The keys are on different cores, but for the last two.
-const KEYS: [&str; 5] = ["a", "b", "i", "e", "x{e}"];
+/// Two of the keys have one slot. The last is the destination that [`POLICY`] gives the first.
+const KEYS: [&str; 5] = ["a", "b", "e", "x{e}", "a_SUM_2"];
+const POLICY: &str = "sum:2m:0m;sum:2m:1h;max:3m:0m";
 /// The commands. `K` is a key, `T` a time that mostly grows, and `N` a small number.
 const COMMANDS: [&str; 26] = [
     "TS.ADD K T N",
@@ -60,6 +61,9 @@ pub fn run_linked_keys(seed: u64) -> Result<(), Failure> {
         world.cut_at = Some(steps - world.random.below(steps.min(400)));
         if world.random.below(4) == 0 {
             world.hold = Hold::Planned(world.random.below(steps));
+        }
+        if world.random.below(4) == 0 {
+            world.configure(&[("ts-compaction-policy", POLICY)]);
         }
         let evicts = world.random.below(3) == 0;
         for _ in 0..CLIENTS {

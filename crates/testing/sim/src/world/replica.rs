@@ -66,7 +66,7 @@ impl World {
                 self.turn(core.into(), |core| core.handle_control(FromControl::Run(Box::new(errand))));
             }
             if self.random.below(20) == 0 {
-                let read = ["TS.GET a LATEST\r\n", "EXISTS a b i e\r\n", "TS.INFO b\r\n"]
+                let read = ["TS.GET a LATEST\r\n", "EXISTS a b e\r\n", "TS.INFO b\r\n"]
                     [self.random.below(3) as usize];
                 self.clients[0].outbox.extend(read.bytes());
             }
