@@ -71,7 +71,7 @@ impl CommandError {
     pub fn shard_refuses(node: cluster::NodeId, why: &str) -> CommandError {
         // The error for an unknown command goes on with its arguments, which are not text.
         let why = why.split(", with args").next().unwrap_or(why);
-        let text = format!("ERR node {node} refuses its part of the query. It needs search, and to let masteruser and masterauth in with +ft._part +ft._purge ~*: {why}");
+        let text = format!("ERR node {node} refuses its part of the query. It needs a version that has this query, and to let masteruser and masterauth in with +ft._part +ft._purge ~*: {why}");
         CommandError::Bytes(text.into())
     }
 
