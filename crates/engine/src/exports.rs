@@ -66,7 +66,8 @@ impl Engine {
         };
         let (mut bytes, mut commands, mut changed, mut has_crossed) = (Vec::new(), 0, db, false);
         let mut add = |args: Args<'_>| match Table::standard().find(args) {
-            Some((_, row)) if crosses(row, args, moving) => {
+            // A result is that of the client's whole command. So what that has logged later must not be applied to it again.
+            Some((_, row)) if crosses(row, args, moving) || has_crossed && row.first_key(args).is_some() => {
                 (changed, has_crossed) = (changed_database(db, row, args), true);
                 results(keyspace, changed, row, args, &mut |command| {
                     write_command(&mut bytes, command);

@@ -245,6 +245,34 @@ fn a_destination_that_moves_to_another_shard_has_all_buckets() {
 }
 
 #[test]
+fn a_first_sample_counts_once_while_the_slots_of_its_policy_move() {
+    let setup =
+        || Setup::subject(2).cluster().with("cluster-allow-cross-slot", "yes").with("appendonly", "yes");
+    let (source, target) = (setup().with("ts-compaction-policy", "avg:1M:0m").start(), setup().start());
+    nodes::own_all_slots(&source);
+    let (mut client, mut other) = (source.client(), target.client());
+    call(&mut client, &format!("CLUSTER MEET 127.0.0.1 {}", target.port())).ok();
+    wait::until_ok("the meeting", Duration::from_secs(60), || nodes::agree(&[&source, &target]));
+    call(&mut client, "DEBUG POPULATE 200000").ok();
+    call(&mut client, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 8191 NODE {}", nodes::my_id(&mut other)))
+        .ok();
+    let is_made = |n: &usize| !call(&mut client, &format!("TS.INCRBY k{n} 5 TIMESTAMP 1")).is_error();
+    let made = (0..).take_while(is_made).count();
+    wait::until_ok("the move", Duration::from_secs(60), || nodes::agree(&[&source, &target]));
+    let source = source.stop().start_again();
+    wait::until_ok("the restart", Duration::from_secs(60), || nodes::agree(&[&source, &target]));
+    let mut clients = [source.client(), other];
+    for n in 0..made {
+        let replies = clients.each_mut().map(|client| call(client, &format!("TS.GET k{n}")));
+        assert_eq!(
+            replies.iter().find(|reply| !reply.is_error()).map(flat).as_deref(),
+            Some("[1 5]"),
+            "k{n}"
+        );
+    }
+}
+
+#[test]
 fn a_read_waits_for_enough_samples_or_for_its_timeout() {
     let server = on_all_cores().start();
     let (mut reader, mut writer) = (server.client(), server.client());
