@@ -230,8 +230,9 @@ impl Definition {
     /// Returns the definition after FT.SYNUPDATE with these arguments.
     pub fn with_synonyms<'a>(&self, args: impl IntoIterator<Item = &'a [u8]>) -> Result<Definition> {
         let mut args = Arguments::new(args)?;
-        DEFINITION_BYTES.check(args.rest().iter().map(|arg| arg.len()).sum())?;
+        // The name does not count: the log has that of the index in place of an alias.
         args.value("FT.SYNUPDATE")?;
+        DEFINITION_BYTES.check(args.rest().iter().map(|arg| arg.len()).sum())?;
         let (group, mut updated) = (args.value("FT.SYNUPDATE")?, self.clone());
         // Nothing is scanned in any case.
         args.take("SKIPINITIALSCAN");

@@ -94,6 +94,10 @@ fn synonyms_count_for_the_size_of_a_definition() {
     assert_eq!(Definition::parse(slices(&some.arguments())).as_ref(), Ok(&some));
     assert!(add(&some, &"c".repeat(100_000)).unwrap_err().text().contains("Limit exceeded"));
     assert!(add(&plain, "SKIPINITIALSCAN").is_err());
+    let repeated = format!(" {}", "d".repeat(1_024)).repeat(255);
+    for name in ["i".to_owned(), "i".repeat(2_000)] {
+        assert!(plain.with_synonyms(slices(&split(&format!("{name} g{repeated}")))).is_ok());
+    }
 }
 
 #[test]
