@@ -213,7 +213,7 @@ impl LongDouble {
         // A factor of 2^-n is one of 5^n, with the point n digits further left.
         let mut exact = Big::from(u128::from(mantissa));
         exact.shift_left(exponent.max(0) as usize);
-        (exponent..0).for_each(|_| exact.multiply_add(5, 0));
+        exact.multiply_by_fives(exponent.min(0).unsigned_abs());
         let all = exact.to_digits();
         let digit = |at: usize| all.get(at).map_or(0, |digit| u64::from(digit - b'0'));
         let kept = (0..DIGITS).fold(0, |kept, at| kept * 10 + digit(at));
@@ -390,11 +390,10 @@ fn parse_decimal(text: &[u8]) -> Option<Size> {
     }
     let mut bottom = Big::from(1);
     let side = if power >= 0 { &mut top } else { &mut bottom };
-    for _ in 0..power.unsigned_abs() {
-        side.multiply_add(10, 0);
-    }
+    // A power of 10 is one of 5 and one of 2.
+    side.multiply_by_fives(power.unsigned_abs());
     let (exact, exponent, more) = top.divide_to_bits(bottom);
-    in_range(round(exact, exponent, more))
+    in_range(round(exact, exponent + power, more))
 }
 
 /// Handles the usual case without long arithmetic: up to 19 digits, multiplied or divided by up to
@@ -442,6 +441,12 @@ impl Big {
         if carry != 0 {
             self.0.push(carry);
         }
+    }
+
+    fn multiply_by_fives(&mut self, count: u64) {
+        const IN_A_WORD: u32 = u64::MAX.ilog(5);
+        (0..count / u64::from(IN_A_WORD)).for_each(|_| self.multiply_add(5_u64.pow(IN_A_WORD), 0));
+        self.multiply_add(5_u64.pow((count % u64::from(IN_A_WORD)) as u32), 0);
     }
 
     fn shift_left(&mut self, by: usize) {
