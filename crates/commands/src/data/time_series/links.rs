@@ -212,13 +212,24 @@ pub(super) fn destination_of(key: &[u8], rule: &Compaction) -> Vec<u8> {
 }
 
 /// Returns the rules of `ts-compaction-policy` for a new series, each with its destination. Fails if one of these cannot be made.
-pub(super) fn rules_of_policy(cx: &Exec, key: &Key, named: &Named) -> Outcome<Vec<(Compaction, Vec<u8>)>> {
-    let (policy, most) = (cx.config.series_compactions(), MOST_LABELS - ADDED_LABELS.len());
-    if !policy.is_empty() && named.labels().len() > most {
+pub(super) fn rules_of_policy(
+    cx: &mut Exec,
+    key: &Key,
+    named: &Named,
+) -> Outcome<Vec<(Compaction, Vec<u8>)>> {
+    let policy = cx.config.series_compactions();
+    if policy.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (labels, most) = (named.labels(), MOST_LABELS - ADDED_LABELS.len());
+    if labels.len() > most {
         return Err(CommandError::of_series(&format!(
             "with ts-compaction-policy, a new series has at most {most} labels"
         )));
     }
+    // Each destination has a copy of the name and the labels.
+    let copied = key.bytes.len() + labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+    cx.room_for(policy.len() * copied)?;
     let rules = policy.into_iter().map(|rule| (rule, destination_of(key.bytes, &rule)));
     rules.map(|rule| check_destination(cx, key, &rule.1).map(|()| rule)).collect()
 }

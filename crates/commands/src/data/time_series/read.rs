@@ -16,6 +16,8 @@ use timeseries::{Range, Sample, Series};
 
 /// The most keys of TS.NRANGE.
 const MOST_KEYS: u64 = 1_024;
+/// The most values in its reply. A row has one for each key and aggregator, also where a series has no sample.
+const MOST_VALUES: usize = 10_000_000;
 
 fn name_sources(
     outlook: Outlook<'_>,
@@ -92,7 +94,10 @@ pub(super) fn range(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// TS.NRANGE and TS.NREVRANGE numkeys key [key ...] fromTimestamp toTimestamp [option ...]
 pub(super) fn nrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let keys = keys_of(args)?;
-    let Request { ranges, wants_latest, .. } = Request::read(args, keys.end, keys.len())?;
+    let Request { mut ranges, wants_latest, .. } = Request::read(args, keys.end, keys.len())?;
+    let width: usize = ranges.iter().map(Range::width).sum();
+    let most_rows = MOST_VALUES / width;
+    ranges.iter_mut().for_each(|range| range.count = range.count.min(most_rows + 1));
     let (mut columns, mut held, mut bytes) = (Vec::new(), Held::default(), 0);
     for (at, range) in keys.zip(&ranges) {
         let budget = std::sync::Arc::clone(&cx.facts.node.budget);
@@ -103,13 +108,13 @@ pub(super) fn nrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     }
     let mut columns: Vec<_> =
         columns.iter().zip(&ranges).map(|(rows, range)| (rows.iter().peekable(), range.width())).collect();
-    let (rows, mut count, mut writer) = (reply.begin_array(), 0, RowWriter::default());
+    let (before, rows, mut count, mut writer) = (reply.mark(), reply.begin_array(), 0, RowWriter::default());
     while count < ranges[0].count {
         let times = columns.iter_mut().filter_map(|(rows, _)| Some(rows.peek()?.0));
         let Some(time) = (if ranges[0].is_reverse { times.max() } else { times.min() }) else { break };
-        reply.array(2);
-        reply.integer(time as i64);
-        reply.array(ranges.iter().map(Range::width).sum());
+        if RowWriter::begin(2, time, reply) {
+            reply.array(width);
+        }
         for (rows, width) in &mut columns {
             let values = rows.next_if(|row| row.0 == time).map_or(&[][..], |row| row.1);
             (0..*width).for_each(|at| writer.write_value(values.get(at).copied().unwrap_or(f64::NAN), reply));
@@ -117,6 +122,12 @@ pub(super) fn nrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         count += 1;
     }
     reply.end_array(rows, count);
+    if count > most_rows {
+        reply.truncate(before);
+        return Err(CommandError::of_series(&format!(
+            "the reply would have more than {MOST_VALUES} values; use COUNT or a shorter range"
+        )));
+    }
     Ok(())
 }
 

@@ -104,6 +104,32 @@ fn a_replica_can_apply_all_that_a_policy_makes() {
 }
 
 #[test]
+fn the_copies_that_a_policy_makes_need_room() {
+    let mut node = TestNode::new();
+    node.configure("ts-compaction-policy", "avg:1s:0m;max:1s:0m;min:1s:0m");
+    node.leave_room(100_000);
+    node.check(
+        &format!("TS.ADD k 1 1 LABELS a {}", "v".repeat(40_000)),
+        "-OOM command not allowed when used memory > 'maxmemory'.",
+    );
+    node.check("EXISTS k", ":0");
+    node.check("TS.ADD k 1 1 LABELS a v", ":1");
+}
+
+#[test]
+fn a_range_of_many_series_has_a_limit() {
+    let mut node = TestNode::new();
+    node.check("TS.ADD t 0 1", ":0");
+    node.check("TS.ADD t 999999 1", ":999999");
+    let line = format!("TS.NRANGE 100{} - + AGGREGATION{} 1 EMPTY", " t".repeat(100), " count".repeat(100));
+    node.check(
+        &line,
+        "-ERR TSDB: the reply would have more than 10000000 values; use COUNT or a shorter range",
+    );
+    assert!(node.run(&format!("{line} COUNT 2")).starts_with("*2 *2 :0 *100 +1"));
+}
+
+#[test]
 fn ranges_have_buckets_and_filters() {
     check(
         &mut TestNode::new(),

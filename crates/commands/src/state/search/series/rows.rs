@@ -74,14 +74,24 @@ impl Rows {
     }
 }
 
-/// Writes rows. It has the memory in which their values are printed.
+/// Writes rows, within the limit of a reply that may be cut. It has the memory in which their values are printed.
 #[derive(Default)]
 pub(crate) struct RowWriter(Vec<u8>);
 
 impl RowWriter {
+    /// Begins a row of so many elements with its time. Returns whether the reply has room for that.
+    pub fn begin(elements: usize, time: u64, reply: &mut Reply) -> bool {
+        let digits = time.checked_ilog10().unwrap_or(0) as usize + 1;
+        let has_room = reply.has_room(b"*2\r\n:\r\n".len() + digits);
+        if has_room {
+            reply.array(elements);
+            reply.integer(time as i64);
+        }
+        has_room
+    }
+
     pub fn write(&mut self, time: u64, values: &[f64], reply: &mut Reply) {
-        reply.array(1 + values.len());
-        reply.integer(time as i64);
+        RowWriter::begin(1 + values.len(), time, reply);
         values.iter().for_each(|&value| self.write_value(value, reply));
     }
 
@@ -93,6 +103,7 @@ impl RowWriter {
             false => format_score(value, &mut self.0),
         }
         match reply.is_resp3() {
+            _ if !reply.has_room(b"+\r\n".len() + self.0.len()) => {}
             true => reply.double_text(&self.0),
             false => reply.simple(std::str::from_utf8(&self.0).expect("a number is text")),
         }
