@@ -264,7 +264,8 @@ fn all_nodes_have_the_same_directives_and_libraries_after_faults() {
 
 #[test]
 fn a_primary_that_was_cut_off_follows_a_successor_that_returns_a_minute_later() {
-    assert!(run_all([153], |seed| fleet::run_settings(seed, 120))[0].acknowledged > 0);
+    // In the second seed, it restarts meanwhile.
+    assert!(run_all([153, 21], |seed| fleet::run_settings(seed, 120)).iter().all(|run| run.acknowledged > 0));
 }
 
 #[test]

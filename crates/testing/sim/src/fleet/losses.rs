@@ -10,7 +10,7 @@
 
 use super::writer::Written;
 use super::Fleet;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// How far a replica may be behind its primary without faults, microseconds.
 const LAG_US: u64 = 100_000;
@@ -22,8 +22,8 @@ pub(super) struct Holdings {
     newest: BTreeMap<String, (u64, Vec<usize>)>,
     /// Keys that were migrated, with the host that has to keep them now, and since when.
     handed_over: BTreeMap<String, (usize, u64)>,
-    /// Keys whose newest value was written on a host that was cut off, and has reached no other.
-    stranded: BTreeSet<String>,
+    /// Values that were written on a host that was cut off, and have reached no other. They stay here while that host is down.
+    stranded: BTreeMap<String, (u64, usize)>,
 }
 
 impl Holdings {
@@ -49,8 +49,7 @@ impl Fleet {
             }
         }
         let handed_over = self.holdings.handed_over.clone();
-        let stranded = newest.iter().filter(|(key, (value, holders))| self.is_stranded(key, *value, holders));
-        let stranded = stranded.map(|(key, _)| key.clone()).collect();
+        let stranded = self.stranded_among(&newest);
         let now = Holdings { at_us: self.world.now_us(), newest, handed_over, stranded };
         let before = std::mem::replace(&mut self.holdings, now);
         let is_well = |host: &usize| !self.was_troubled(*host, before.at_us);
@@ -60,20 +59,28 @@ impl Fleet {
             let is_kept = before.handed_over.get(&key).is_none_or(|(to, since_us)| {
                 is_well(to) && (holders.contains(to) || !self.was_troubled(*to, *since_us))
             });
-            if let Some(host) = well.filter(|_| left < value && is_kept && !before.stranded.contains(&key)) {
+            let is_stranded =
+                before.stranded.get(&key).is_some_and(|&it| (value, &holders[..]) == (it.0, &[it.1]));
+            if let Some(host) = well.filter(|_| left < value && is_kept && !is_stranded) {
                 return Err(format!("host {host} was well and held {key} = {value}: now it is {left}"));
             }
         }
         Ok(())
     }
 
-    fn is_stranded(&self, key: &str, value: u64, holders: &[usize]) -> bool {
-        let [host] = *holders else { return false };
-        match self.holdings.newest.get(key) {
-            Some((earlier, _)) if *earlier > value => false,
-            Some((earlier, _)) if *earlier == value => self.holdings.stranded.contains(key),
-            _ => self.is_cut(host),
+    /// Returns the values that are stranded, now that the hosts have these.
+    fn stranded_among(&self, newest: &BTreeMap<String, (u64, Vec<usize>)>) -> BTreeMap<String, (u64, usize)> {
+        let mut stranded = self.holdings.stranded.clone();
+        for (key, (value, holders)) in newest {
+            let is_new = self.holdings.newest.get(key).is_none_or(|(earlier, _)| earlier < value);
+            match holders[..] {
+                [host] if is_new && self.is_cut(host) => _ = stranded.insert(key.clone(), (*value, host)),
+                [host] if stranded.get(key) == Some(&(*value, host)) => {}
+                _ if stranded.get(key).is_some_and(|(known, _)| known <= value) => _ = stranded.remove(key),
+                _ => {}
+            }
         }
+        stranded
     }
 
     /// Returns the values that the next fault must not lose (rule 2). Values that earlier faults have lost are not
