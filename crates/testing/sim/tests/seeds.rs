@@ -388,6 +388,12 @@ fn a_split_vote_after_an_outage_of_the_disks_is_repeated_soon() {
     run_all([96], fleet::run_failovers);
 }
 
+/// In this seed, a replica fails to write to its crashed primary while that one's last offsets are unread.
+#[test]
+fn a_replica_reads_a_link_to_its_end_before_it_counts_as_current() {
+    run_all([413], fleet::run_failovers);
+}
+
 /// Plays one pair of faults of each seed. `make sim PART=pairs` plays all.
 fn run_some_pairs(seeds: impl Iterator<Item = u64>) {
     run_all(seeds, |seed| Pairs::of(seed).and_then(|pairs| pairs.run(seed as usize * 31 % pairs.count())));

@@ -191,7 +191,9 @@ async fn write(link: LinkId, mut socket: Socket, mut queue: Receiver<Arc<[u8]>>,
         for piece in joined.chunks(PIECE).chain(last.as_deref().unwrap_or_default().chunks(PIECE)) {
             let (event, goes_on) = match socket.write_all(piece).await {
                 Ok(()) => (LinkEvent::Written(link, piece.len()), true),
-                Err(_) => (LinkEvent::Closed(link, socket.end()), false),
+                // The other node's last messages may still be unread, and an end in order says that none is missing. So the reader tells it.
+                Err(_) if socket.end() == LinkEnd::InOrder => std::future::pending().await,
+                Err(_) => (LinkEvent::Closed(link, LinkEnd::Broken), false),
             };
             if events.push(ToBus::Link(event)).await.is_err() || !goes_on {
                 return;
