@@ -61,8 +61,8 @@ const NEAR: i64 = 4;
 
 /// Keys make room for what nobody uses up to this part of `maxmemory`.
 const MOST_UNUSED: i64 = 5;
-/// For so many seconds after a load, the process may still have the buffers of that. No key makes room for them.
-const AFTER_LOAD_S: u8 = 3;
+/// For so many seconds, the process may still have the pages of a load's buffers, or of clients' large ones. No key makes room for them.
+const AFTER_BUFFERS_S: u8 = 3;
 
 /// The memory of a node without any key. It counts as used, as in Redis, and is the same for any number of cores, so that a limit
 /// holds the same keys on every machine.
@@ -126,7 +126,7 @@ pub(crate) struct Eviction {
     /// Bytes of the process that no core uses, as far as keys have to make room for them.
     unused: i64,
     /// For how many more seconds the size of the process says nothing about the keys.
-    after_load_s: u8,
+    after_buffers_s: u8,
     /// Whether this core had no key that could go when it looked last.
     has_no_victims: bool,
     /// The merit of this core's best victims, and how many bytes its keys used when it has looked at them.
@@ -238,15 +238,19 @@ impl Eviction {
 
     /// Takes the size of the process, once a second.
     pub fn handle_resident(&mut self, resident: i64, limit: i64) {
-        match self.after_load_s {
-            0 => self.unused = unused(self.unused, resident, limit),
-            _ => self.after_load_s -= 1,
-        }
+        let most = if self.after_buffers_s > 0 { self.unused } else { i64::MAX };
+        self.unused = unused(self.unused, resident, limit).min(most);
+        self.after_buffers_s = self.after_buffers_s.saturating_sub(1);
+    }
+
+    /// Notes that keys make room for the buffers of clients.
+    pub fn handle_large_buffers(&mut self) {
+        self.after_buffers_s = AFTER_BUFFERS_S;
     }
 
     /// Notes that the node is loading its data. The leeway counts from the end of that.
     fn handle_loading(&mut self) {
-        (self.unused, self.after_load_s, self.least_used) = (0, AFTER_LOAD_S, None);
+        (self.unused, self.after_buffers_s, self.least_used) = (0, AFTER_BUFFERS_S, None);
     }
 
     /// Ends the wait for the shares of other cores, which may be stuck.
@@ -455,6 +459,16 @@ mod tests {
             eviction.unused > 0
         });
         assert_eq!(is_unused, [false, false, false, true]);
+    }
+
+    #[test]
+    fn keys_do_not_make_room_twice_for_the_buffers_of_clients() {
+        let mut eviction = Eviction::default();
+        for _ in 0..10 {
+            eviction.handle_large_buffers();
+            eviction.handle_resident(1 << 30, 1 << 20);
+        }
+        assert_eq!(eviction.unused, 0);
     }
 
     /// Keys take three quarters of the memory that the process has, whatever is evicted.

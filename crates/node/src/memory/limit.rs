@@ -123,6 +123,7 @@ impl Memory {
         let budget = &engine.facts().node.budget;
         let counted = budget.balance().counted();
         if counted > 0 && engine.settings().victims.is_some() {
+            self.eviction.handle_large_buffers();
             self.waste.handle_tight(self.used_by_node(engine), budget.total() - counted, engine);
         }
     }
