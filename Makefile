@@ -255,9 +255,10 @@ ifeq ($(IS_PART),)
 	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-random, test-moments, test-memory, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
 endif
 
+# With less data, the soak's floods can take all cache keys of one core before the slow cores of the test build have evicted theirs.
 .PHONY: test-slow
 test-slow: test-random test-upgrade ## Run what takes too long for .ci/run: test-random, test-upgrade, four minutes of soak, and a part of test-kubernetes
-	@$(MAKE) --no-print-directory soak MINUTES=1 MEGABYTES=40 BINARY="$(TARGET)/debug/ringslot"
+	@$(MAKE) --no-print-directory soak MINUTES=1 MEGABYTES=120 BINARY="$(TARGET)/debug/ringslot"
 	$(MAKE) --no-print-directory test-kubernetes SITUATIONS="rollout crashes tls_switched_on" JOBS=3 BINARY="$(TARGET)/debug/ringslot"
 
 .PHONY: test-random
