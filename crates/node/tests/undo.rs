@@ -110,6 +110,17 @@ fn a_key_that_an_undone_write_has_found_expired_expires_once() {
     assert_eq!(node.cores[0].facts().totals.expired, 1);
 }
 
+#[test]
+fn a_key_that_an_undone_write_has_let_expire_is_back() {
+    let mut node = Node::new(2);
+    let key = key_of(0, "live");
+    node.ask(0, &["SET", &key, "v"]);
+    let script =
+        "local old = redis.call('set', KEYS[1], 'new', 'pxat', 1, 'get') redis.call('get', KEYS[1]) \
+        redis.call('dbsize') return old";
+    assert_eq!(eval(&mut node, 0, script, &["1", &key]), b"$1\r\nv\r\n");
+}
+
 fn of_further_types(state: &mut u64) -> Vec<String> {
     workloads::of_further_types("{t}", &mut |bound| random(state, bound as usize) as u64)
 }

@@ -103,9 +103,13 @@ impl Engine {
         self.effects.take_back(told, &mut self.keyspace);
         self.scripts.rollback.is_possible = false;
         for gone in std::mem::take(&mut self.scripts.rollback.expired) {
-            // The undo record has a copy of a key that a write has found expired.
-            self.keyspace.remove(gone.db, self.keyspace.locate(&gone.key), &gone.key);
-            self.log_removed(&gone);
+            // The undo record brings back a key that a write has found expired, and one to which the script has given a past expiry.
+            let (place, now_ms) = (self.keyspace.locate(&gone.key), self.now.unix_ms());
+            let restored = self.keyspace.find(gone.db, place, &gone.key);
+            if restored.is_none_or(|entry| entry.expiry().is_some_and(|at| at < now_ms)) {
+                self.keyspace.remove(gone.db, place, &gone.key);
+                self.log_removed(&gone);
+            }
         }
     }
 
