@@ -1,7 +1,7 @@
 //! Rolls back a script, or a transaction that is tried, so that it can begin again.
 //!
-//! Its keys get their values back (`undo.rs`), and its part of the log and its messages are dropped. Keys that it has found expired
-//! stay removed, so their removal is logged again.
+//! Its keys get their values back (`undo.rs`), and its part of the log and its messages are dropped. Keys that only its reads have found
+//! expired stay removed, so their removal is logged again. Those that it has written come back, also with a past expiry.
 
 use super::call::may_change;
 use super::resume::end_at_once;
@@ -103,12 +103,9 @@ impl Engine {
         self.effects.take_back(told, &mut self.keyspace);
         self.scripts.rollback.is_possible = false;
         for gone in std::mem::take(&mut self.scripts.rollback.expired) {
-            // The undo record brings back a key that a write has found expired, and one to which the script has given a past expiry.
-            let (place, now_ms) = (self.keyspace.locate(&gone.key), self.now.unix_ms());
-            let restored = self.keyspace.find(gone.db, place, &gone.key);
-            if restored.is_none_or(|entry| entry.expiry().is_some_and(|at| at < now_ms)) {
-                self.keyspace.remove(gone.db, place, &gone.key);
-                self.log_removed(&gone);
+            match self.keyspace.find(gone.db, self.keyspace.locate(&gone.key), &gone.key) {
+                Some(_) => self.facts.totals.expired = self.facts.totals.expired.saturating_sub(1),
+                None => self.log_removed(&gone),
             }
         }
     }
