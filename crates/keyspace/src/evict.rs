@@ -169,11 +169,11 @@ impl Keyspace {
     ) -> Evicted {
         let mut evicted = Evicted::default();
         self.tell_growth();
-        let used = self.used_memory();
+        let used = self.own_memory();
         let has_all = self.slices().count_ones() == u32::from(self.setup().cores);
         let spare = if has_all { SPARE } else { (used / SPARE_PART).clamp(0, SPARE) };
         let (mut sample, mut beside) = (std::mem::take(&mut self.eviction_sample), 0);
-        while used - self.used_memory() + beside < demand.bytes && evicted.steps < demand.steps {
+        while used - self.own_memory() + beside < demand.bytes && evicted.steps < demand.steps {
             let drawn = sample.draw(self, victims, now_ms, &home, true);
             evicted.steps += drawn.steps;
             evicted.are_rare = drawn.are_rare;
@@ -184,7 +184,7 @@ impl Keyspace {
             evicted.merit = Some(best);
             let bar = victims.bar(best, now_ms).max(demand.bar);
             for Candidate { merit, db, record } in sample.candidates.drain(..) {
-                if merit < bar || used - self.used_memory() + beside >= demand.bytes + spare {
+                if merit < bar || used - self.own_memory() + beside >= demand.bytes + spare {
                     break;
                 }
                 let Beside { bytes, steps } = f(db, record.key()).into();

@@ -1049,8 +1049,8 @@ impl Keyspace {
         self.memory.used() + self.adaptive.as_ref().map_or(0, |adaptive| adaptive.bytes())
     }
 
-    /// Returns how many bytes of large values have passed from this core's count to those of others, less those that came. A loan
-    /// that ends does not change the sum of this and [`Keyspace::used_memory`].
+    /// Returns how many bytes of large values have passed from this core's count to those of others, less those that came and those of
+    /// records that were freed here in the memory of others. A loan that ends does not change the sum of this and [`Keyspace::used_memory`].
     #[inline]
     pub fn moved_memory(&self) -> i64 {
         self.memory.moved

@@ -13,7 +13,8 @@
 //! 1. Each slice has an [`Arena`], which moves with it. Only the core that holds the slice touches the arena's lists and counts.
 //! 2. A block is allocated in the arena of its slot. For a borrowed slot, a core uses the arena of its first slice. A core without
 //!    a slice uses the node's common arena, which has a lock, so that nothing ever has to come back to a parked core.
-//! 3. A block whose slice is elsewhere goes back on a [`FreeChain`], which links the freed blocks through their own bytes.
+//! 3. A block whose slice is elsewhere goes back on a [`FreeChain`], which links the freed blocks through their own bytes. A record
+//!    counts as freed at once, by the core that frees it: otherwise eviction would go on until the chain has arrived.
 //! 4. Bytes outside of the slices' arenas are counted by rows of slots. What a borrower has counted goes home with the loan.
 //! 5. Pages outlive their core (`memory/node.rs`).
 //!
@@ -59,6 +60,8 @@ pub struct FreeChain {
     /// The first block of a heap. Each block has the address of the next behind its first eight bytes, which its owner
     /// may be writing at that moment.
     segments: *mut u8,
+    /// The bytes of these blocks that their sender has taken off its count.
+    counted: i64,
 }
 
 // SAFETY: the chain refers to blocks that nobody uses any more; only the holder of its slice follows it.
@@ -101,7 +104,7 @@ pub(crate) struct Memory {
     used: i64,
     /// For each row: bytes in the general allocator and in the common arena.
     large: [i64; ROWS],
-    /// How many of these bytes went to the counts of other cores, less those that came.
+    /// How many of these bytes went to the counts of other cores, less those that came. Records on a [`FreeChain`] count as having come.
     pub(crate) moved: i64,
     /// The most of these bytes that one value or record has taken since [`Keyspace`](crate::Keyspace) has looked.
     pub(crate) grown: i64,
@@ -422,7 +425,7 @@ impl Memory {
                 return dealloc(block.as_ptr(), large_layout(size));
             }
             if size > MAX_SLAB {
-                return self.free_block(block.sub(heap::FRONT));
+                return self.free_in_heap(block.sub(heap::FRONT), block_of(size));
             }
             let owner = slab::owner_of(block);
             if let Some(Some(arena)) = self.arenas.get_mut(usize::from(owner)) {
@@ -430,7 +433,7 @@ impl Memory {
             } else if owner == COMMON {
                 self.in_common(move |arena| arena.slab.free(block));
             } else {
-                let chain = self.foreign_chain(owner);
+                let chain = self.foreign_chain(owner, block_of(size));
                 block.cast::<*mut u8>().write(chain.records);
                 chain.records = block.as_ptr();
             }
@@ -460,6 +463,15 @@ impl Memory {
     /// `block` came from [`Memory::alloc_in`], of this or another core, is freed once and not used
     /// afterwards.
     pub(crate) unsafe fn free_block(&mut self, block: NonNull<u8>) {
+        // SAFETY: the caller's promise.
+        unsafe { self.free_in_heap(block, 0) }
+    }
+
+    /// Does the same for a block that is known to have at least so many bytes.
+    ///
+    /// # Safety
+    /// As for [`Memory::free_block`].
+    unsafe fn free_in_heap(&mut self, block: NonNull<u8>, bytes: usize) {
         // SAFETY: the caller's promise. The link lies behind the first eight bytes, which are the owner's.
         unsafe {
             let (owner, holds) = heap::owner_of(block);
@@ -468,14 +480,15 @@ impl Memory {
             } else if owner == COMMON {
                 self.in_common(move |arena| arena.heap(holds).free(block));
             } else {
-                let chain = self.foreign_chain(owner);
+                let chain = self.foreign_chain(owner, bytes);
                 block.add(8).cast::<*mut u8>().write(chain.segments);
                 chain.segments = block.as_ptr();
             }
         }
     }
 
-    fn foreign_chain(&mut self, owner: u8) -> &mut FreeChain {
+    /// Returns the chain for a block of an absent slice, and counts so many bytes as freed.
+    fn foreign_chain(&mut self, owner: u8, bytes: usize) -> &mut FreeChain {
         let at = match self.foreign.iter().position(|chain| chain.owner == owner) {
             Some(at) => at,
             None => {
@@ -484,10 +497,13 @@ impl Memory {
                     owner,
                     records: null_mut(),
                     segments: null_mut(),
+                    counted: 0,
                 });
                 self.foreign.len() - 1
             }
         };
+        self.moved -= bytes as i64;
+        self.foreign[at].counted += bytes as i64;
         &mut self.foreign[at]
     }
 
@@ -511,6 +527,7 @@ impl Memory {
     pub(crate) fn take_back(&mut self, budget: usize) -> usize {
         let mut taken = 0;
         while let Some(mut chain) = self.returned.pop() {
+            let before = self.used;
             // SAFETY: the blocks on the chain were freed once, by `free_record` or `free_block` of the core
             // that made the chain, and are linked as these functions link them. None of them is null.
             unsafe {
@@ -527,7 +544,10 @@ impl Memory {
                     taken += 1;
                 }
             }
-            if !chain.records.is_null() || !chain.segments.is_null() {
+            let has_more = !chain.records.is_null() || !chain.segments.is_null();
+            let counted = if has_more { chain.counted.min(before - self.used) } else { chain.counted };
+            (self.moved, chain.counted) = (self.moved + counted, chain.counted - counted);
+            if has_more {
                 self.returned.push(chain);
                 break;
             }
@@ -589,11 +609,11 @@ mod tests {
         assert_eq!((ours.usage().records, ours.usage().tables), (0, 0));
         assert_eq!((theirs.usage().records, theirs.usage().tables), (400 + 6080, 1280));
         let chains: Vec<FreeChain> = ours.take_foreign().collect();
-        assert_eq!(chains.len(), 1);
+        assert_eq!((chains.len(), ours.moved), (1, -400 - 6080));
         for chain in chains {
             assert_eq!(chain.owner(), 1);
             theirs.give_back(chain);
         }
-        assert_eq!((theirs.usage().records, theirs.usage().tables), (0, 0));
+        assert_eq!((theirs.usage().records, theirs.usage().tables, theirs.moved), (0, 0, -ours.moved));
     }
 }

@@ -176,6 +176,25 @@ fn a_lower_limit_takes_no_more_keys_than_it_has_to() {
     }
 }
 
+#[test]
+fn keys_that_a_script_has_stored_for_other_cores_are_evicted_like_any() {
+    for size in [100, 1_100] {
+        let server = Setup::subject(2).start();
+        let mut client = server.client();
+        let script =
+            format!("for i = 1, 3e7 / {size} do redis.call('set', i, ('x'):rep({size})) end return 1");
+        assert_eq!(client.call(&["EVAL", &script, "0"]).integer(), 1);
+        let limit = number(&server, "memory", "used_memory") / 2;
+        client
+            .call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", &limit.to_string()])
+            .ok();
+        wait::until(PATIENCE, || (number(&server, "memory", "used_memory") <= limit + SLACK).then_some(()))
+            .expect("keys are evicted");
+        let left = client.call(&["DBSIZE"]).integer();
+        assert!(left > 30_000_000 / size / 4, "{left} values of {size} bytes are left");
+    }
+}
+
 /// Stores keys with this beginning of their names, which expire after so many seconds.
 fn store_named(client: &mut Client, name: &str, keys: usize, size: usize, seconds: usize) {
     let (value, seconds) = ("x".repeat(size), seconds.to_string());

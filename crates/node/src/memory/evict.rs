@@ -407,13 +407,13 @@ impl Eviction {
             false => steps(tenacity),
         };
         engine.snapshot_work().before_removals();
-        let demand = Demand { bytes, steps: budget, bar };
+        let (demand, own_before) = (Demand { bytes, steps: budget, bar }, engine.keyspace.own_memory());
         let evicted = engine.evict(victims, now_ms, demand, overrun > 0, |slot| locks.is_held(slot));
-        let freed = before - engine.keyspace.used_memory();
+        let freed = own_before - engine.keyspace.own_memory();
         let is_enough = freed + of_indexes - engine.facts().indexes.memory() as i64 >= wanted;
         self.waits_for = (is_enough && wanted < excess).then_some(elsewhere.used);
         self.has_no_victims = evicted.found_none;
-        self.merit = evicted.merit.map(|merit| (merit, before - freed)).or(self.merit);
+        self.merit = evicted.merit.map(|merit| (merit, engine.keyspace.used_memory())).or(self.merit);
         self.is_evicting = !is_enough && !evicted.found_none;
         let is_left_to_others = !is_enough && evicted.found_none && elsewhere.has_victims;
         self.needs_others |= self.waits_for.is_some() || is_left_to_others;
