@@ -36,14 +36,20 @@ impl Snapshot {
     pub fn has_ended(&self, slices: u8) -> bool {
         let mut tally = SnapshotTally::default();
         self.parts.iter().for_each(|part| tally.add(part.tally));
-        tally.is_complete(slices) || self.parts.iter().any(|part| part.state == SnapshotState::Broken)
+        tally.is_complete(slices) || self.check_unbroken().is_err()
+    }
+
+    /// Fails if the snapshot was given up.
+    fn check_unbroken(&self) -> Result<(), String> {
+        match self.parts.iter().any(|part| part.state == SnapshotState::Broken) {
+            true => Err("the snapshot has to begin anew".into()),
+            false => Ok(()),
+        }
     }
 
     /// Returns the snapshot as the file that a replica gets. Fails if it was given up.
     pub fn file(&self) -> Result<Vec<u8>, String> {
-        if self.parts.iter().any(|part| part.state == SnapshotState::Broken) {
-            return Err("the snapshot has to begin anew".into());
-        }
+        self.check_unbroken()?;
         let (mut writer, mut file) = (FileWriter::new(CUT.snapshot.expect("it has one")), Vec::new());
         let origin = Origin {
             redis_version: "8.8.0",
@@ -63,9 +69,7 @@ impl Snapshot {
 
     /// Returns the keys of the snapshot. Fails if it was given up, if a part cannot be read, or if a key is there twice.
     pub fn keys(&self) -> Result<State, String> {
-        if self.parts.iter().any(|part| part.state == SnapshotState::Broken) {
-            return Err("the snapshot has to begin anew".into());
-        }
+        self.check_unbroken()?;
         let config = config::Config::default();
         let limits = commands::dump::value::limits(&TypeLimits::of(&config, 7), &config);
         let mut state = State::default();

@@ -56,13 +56,13 @@ impl Fleet {
         for (key, (value, holders)) in before.newest {
             let left = self.holdings.newest.get(&key).map_or(0, |(value, _)| *value);
             let well = holders.iter().find(|&host| is_well(host));
-            let is_unseen = holders.iter().any(|&host| self.hosts[host].is_between_cores(&key));
+            let is_unseen = || holders.iter().any(|&host| self.hosts[host].is_between_cores(&key));
             let is_kept = before.handed_over.get(&key).is_none_or(|(to, since_us)| {
                 is_well(to) && (holders.contains(to) || !self.was_troubled(*to, *since_us))
             });
             let is_stranded =
                 before.stranded.get(&key).is_some_and(|&it| (value, &holders[..]) == (it.0, &[it.1]));
-            if let Some(host) = well.filter(|_| left < value && !is_unseen && is_kept && !is_stranded) {
+            if let Some(host) = well.filter(|_| left < value && !is_unseen() && is_kept && !is_stranded) {
                 return Err(format!("host {host} was well and held {key} = {value}: now it is {left}"));
             }
         }

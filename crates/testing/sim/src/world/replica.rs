@@ -33,8 +33,10 @@ impl World {
         // A replica with an AOF writes a snapshot of its own meanwhile.
         replica.cut_at = Some(replica.step + 1 + replica.random.below(100));
         let checked = replica.apply(&stream).and_then(|()| same_keys(self, &replica));
-        let lines = text(&stream).split("\r\n").map(shown).collect::<String>();
-        checked.map_err(|what| format!("{what}\nthe snapshot has {loaded:?}, and the stream is{lines}"))
+        checked.map_err(|what| {
+            let lines = text(&stream).split("\r\n").map(shown).collect::<String>();
+            format!("{what}\nthe snapshot has {loaded:?}, and the stream is{lines}")
+        })
     }
 
     fn load(&mut self, file: &[u8]) -> Result<(), String> {
