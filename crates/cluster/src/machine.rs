@@ -143,6 +143,8 @@ pub(crate) struct Todo {
     pub state: bool,
     pub save: bool,
     pub fsync: bool,
+    /// The save has to survive a power cut, but no message waits for it.
+    pub lasting: bool,
     pub routing: bool,
     /// The other nodes should learn of a change to our slots at once, and not by our next ping.
     pub announce: bool,
@@ -708,8 +710,10 @@ impl Cluster {
     /// Asks for a save. If an earlier one still waits in the outputs, the new one replaces it.
     fn save(&mut self) {
         self.saves.asked += 1;
-        let new = (self.saves.asked, self.nodes_conf(), std::mem::take(&mut self.todo.fsync));
-        if new.2 {
+        let (is_due, is_lasting) =
+            (std::mem::take(&mut self.todo.fsync), std::mem::take(&mut self.todo.lasting));
+        let new = (self.saves.asked, self.nodes_conf(), is_due || is_lasting);
+        if is_due {
             self.note_due();
         }
         for output in &mut self.outputs {

@@ -349,6 +349,8 @@ impl Cluster {
         if former == Some(primary) {
             return;
         }
+        // After a power cut, a primary waits only for the replicas that its file names.
+        self.todo.lasting |= primary == self.myself && node.shard != shard;
         node.role = Role::Replica { of: Some(primary) };
         node.shard = shard;
         if let Some(former) = former {

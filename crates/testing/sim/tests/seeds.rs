@@ -394,6 +394,12 @@ fn a_replica_reads_a_link_to_its_end_before_it_counts_as_current() {
     run_all([413], fleet::run_failovers);
 }
 
+/// In this seed, the power fails soon after a replica has moved to another shard, and that replica has the best copy.
+#[test]
+fn after_a_power_cut_a_primary_waits_for_its_newest_replica() {
+    run_all([974], fleet::run_failovers);
+}
+
 /// Plays one pair of faults of each seed. `make sim PART=pairs` plays all.
 fn run_some_pairs(seeds: impl Iterator<Item = u64>) {
     run_all(seeds, |seed| Pairs::of(seed).and_then(|pairs| pairs.run(seed as usize * 31 % pairs.count())));
