@@ -147,6 +147,10 @@ impl Decoder {
                 if score.is_nan() {
                     return Err(Corrupt::Score);
                 }
+                if score == 0.0 && score.is_sign_negative() {
+                    // A listpack would drop the sign.
+                    set.make_large(&limits.sorted_set);
+                }
                 match set.add(&member, score, Conditions::default(), &limits.sorted_set) {
                     Ok(Added::New(_)) => (),
                     _ => return Err(Corrupt::Duplicate),

@@ -54,6 +54,17 @@ fn check(value: &Value, keeps: bool) {
     }
 }
 
+#[test]
+fn a_score_keeps_the_sign_of_its_zero_wherever_the_long_member_is() {
+    for score in [-1.0, 1.0] {
+        let mut set = SortedSet::new();
+        for (member, score) in [(&[b'm'; 100][..], score), (b"short", -0.0)] {
+            set.add(member, score, Conditions::default(), &limits().sorted_set).expect("a number");
+        }
+        check(&Value::SortedSet(set), true);
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
