@@ -171,7 +171,7 @@ impl Keyspace {
         self.tell_growth();
         let used = self.own_memory();
         let has_all = self.slices().count_ones() == u32::from(self.setup().cores);
-        let spare = if has_all { SPARE } else { (used / SPARE_PART).clamp(0, SPARE) };
+        let spare = if has_all { SPARE } else { (self.used_memory() / SPARE_PART).clamp(0, SPARE) };
         let (mut sample, mut beside) = (std::mem::take(&mut self.eviction_sample), 0);
         while used - self.own_memory() + beside < demand.bytes && evicted.steps < demand.steps {
             let drawn = sample.draw(self, victims, now_ms, &home, true);

@@ -47,6 +47,9 @@ const HEARD_STEPS: usize = 3_000;
 /// While other cores evict, too, and memory does not grow, a core frees at most one of so many parts of the limit at a time. The others
 /// learn of it only afterwards: if its thread is held up meanwhile, they free the same bytes again.
 const UNTOLD: i64 = 64;
+/// A core's share is at least one of so many parts of an equal share. Its own bytes may be too few: keys that a script has stored
+/// count for the core of the script.
+const LEAST_SHARE: i64 = 4;
 
 /// While a core leaves eviction to others, the node may grow by one of so many parts of the limit, and at least by so many
 /// bytes.
@@ -155,9 +158,10 @@ fn steps(tenacity: u32) -> usize {
     us as usize * STEPS_IN_A_US as usize
 }
 
-/// Returns the part of a core in `excess` bytes that the node uses too many, if the core uses `used` bytes.
-fn share(excess: i64, limit: i64, used: i64) -> i64 {
-    (i128::from(excess) * i128::from(used) / i128::from(limit + excess)) as i64
+/// Returns the part of one of so many `cores` in `excess` bytes that the node uses too many, if the core uses `used` bytes.
+fn share(excess: i64, limit: i64, used: i64, cores: u32) -> i64 {
+    let by_bytes = (i128::from(excess) * i128::from(used) / i128::from(limit + excess)) as i64;
+    by_bytes.max(excess / i64::from(cores) / LEAST_SHARE)
 }
 
 /// Returns for how many unused bytes keys have to make room during the next second. `before` is what it was, `resident` is the
@@ -389,7 +393,7 @@ impl Eviction {
         }
         let (wanted, bar) = match () {
             () if are_worse => (overrun.min(excess), 0),
-            () if is_shared => (share(excess, limit, before + of_indexes), bar),
+            () if is_shared => (share(excess, limit, before + of_indexes, others.count_ones() + 1), bar),
             () => (excess, bar),
         };
         let bytes = match elsewhere.has_victims && overrun <= 0 {
@@ -448,6 +452,11 @@ impl Eviction {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_core_has_a_share_even_if_its_keys_count_for_another() {
+        assert_eq!([1_000, 0, -500].map(|used| share(1_600, 400, used, 4)), [800, 100, 100]);
+    }
 
     #[test]
     fn no_key_makes_room_for_the_buffers_of_a_load() {

@@ -169,6 +169,8 @@ impl App {
         if self.core.has_memory_limit() || self.core.has_client_limit() {
             let used = self.exchange_memory();
             self.memory.note_turn(used, now.unix_ms());
+        } else if self.mesh.cores() > 1 && self.has_outdated_memory() {
+            self.exchange_memory();
         }
     }
 
@@ -199,9 +201,16 @@ impl App {
     }
 
     /// Returns whether the other cores have to know this one's memory when its turn ends. With a limit, they would evict the same
-    /// bytes again. Without one, a limit may be set before the next tick of a core that has just parked or woken.
+    /// bytes again. Without one, a limit may be set before the next tick of a core that has just parked, woken or grown.
     fn must_tell_memory(&self) -> bool {
-        self.core.has_memory_limit() || self.core.is_parked() || !self.state.account.shows_victims()
+        self.core.has_memory_limit()
+            || self.core.is_parked()
+            || !self.state.account.shows_victims()
+            || self.has_outdated_memory()
+    }
+
+    fn has_outdated_memory(&self) -> bool {
+        self.state.account.is_outdated(self.lines.memory(), self.core.counted_memory())
     }
 
     /// Tells the other cores how much memory this one uses, and learns the same of them. Returns how much all of them use.

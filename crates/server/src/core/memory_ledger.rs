@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
 /// Smaller changes of a core's memory are not told to the others, bytes.
 const STEP: u64 = 4 << 10;
+/// The same without a limit. The figures are kept this near the truth, because a new limit is obeyed at once.
+const COARSE_STEP: u64 = 128 << 10;
 
 /// The shared figures for one limit.
 #[repr(C, align(128))]
@@ -85,6 +87,8 @@ impl MemoryLedger {
 #[derive(Default)]
 pub struct MemoryAccount {
     keys: Part,
+    /// The bytes of the other cores at the last exchange.
+    elsewhere: i64,
     clients: Part,
 }
 
@@ -94,10 +98,17 @@ impl MemoryAccount {
         self.keys.rank.is_some()
     }
 
+    /// Returns whether the bytes of a core or those of the others have changed much since its last exchange.
+    pub fn is_outdated(&self, ledger: &MemoryLedger, used: i64) -> bool {
+        let elsewhere = ledger.keys.bytes.load(Ordering::Relaxed) - self.keys.bytes;
+        used.abs_diff(self.keys.bytes).max(elsewhere.abs_diff(self.elsewhere)) >= COARSE_STEP
+    }
+
     /// Tells how many bytes of a core count for `maxmemory`, and the merit of its victims. Returns the same of all other cores.
     pub fn exchange(&mut self, ledger: &MemoryLedger, core: u8, used: i64, merit: Option<u64>) -> Elsewhere {
         self.keys.write(&ledger.keys, core, used, merit);
         let (used, best) = (self.keys.read(&ledger.keys, core), self.keys.best);
+        self.elsewhere = used;
         Elsewhere { used, has_victims: best.is_some(), merit: best.map_or(0, |(merit, _)| merit) }
     }
 
@@ -139,6 +150,18 @@ mod tests {
             (seen(), ledger.used()),
             (Elsewhere { used: 30_000, has_victims: false, merit: 0 }, 80_000)
         );
+    }
+
+    #[test]
+    fn a_large_change_here_or_elsewhere_calls_for_an_exchange() {
+        let (ledger, [mut a, mut b]): (MemoryLedger, [MemoryAccount; 2]) = Default::default();
+        assert!(!a.is_outdated(&ledger, 10_000) && a.is_outdated(&ledger, 1 << 20));
+        for used in [1 << 20, 0] {
+            a.exchange(&ledger, 0, used, None);
+            assert!(!a.is_outdated(&ledger, used) && b.is_outdated(&ledger, 0));
+            b.exchange(&ledger, 1, 0, None);
+            assert!(!b.is_outdated(&ledger, 0));
+        }
     }
 
     #[test]
