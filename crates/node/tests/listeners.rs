@@ -53,6 +53,22 @@ fn a_key_that_expires_in_a_divided_pipeline_has_its_event() {
 }
 
 #[test]
+fn a_key_that_expires_in_a_script_which_begins_again_has_one_event() {
+    let key = key_of(0, "k");
+    for call in ["'get', KEYS[1]", "'append', KEYS[1], 'x'"] {
+        for between in ["", "redis.call('publish', 'news', 'x')"] {
+            let mut node = node_after("SUBSCRIBE __keyevent@0__:expired");
+            node.ask(0, &["SET", &key, "1", "PX", "1"]);
+            node.now_us += 2_000;
+            let script = format!("redis.call({call}) {between} return redis.call('dbsize')");
+            node.ask(0, &["EVAL", &script, "1", &key]);
+            let heard = node.text(1);
+            assert_eq!(heard.matches(&key).count(), 1, "{script}: {heard}");
+        }
+    }
+}
+
+#[test]
 fn a_cache_hears_of_the_keys_of_its_divided_pipeline() {
     let keys = [key_of(0, "k"), key_of(1, "k")];
     for read in [format!("GET {}, GET {}", keys[0], keys[1]), format!("MGET {} {}", keys[0], keys[1])] {

@@ -26,7 +26,7 @@ use crate::state::event_topics::Heard;
 use crate::state::subscribers::{Published, Push, MONITORED, TRACKED};
 use crate::state::tracking::{Changes, Prefixes};
 use crate::state::Session;
-use keyspace::{Entry, Key, Keyspace, Note, Place, View};
+use keyspace::{Entry, ExpiredKey, Key, Keyspace, Note, Place, View};
 use resp::{write_command, Args};
 use std::sync::Arc;
 
@@ -298,11 +298,22 @@ impl Effects {
         Told { pushes: self.pushes.len(), published: self.published.len() }
     }
 
-    /// Takes back what commands have told since then, because what they did is undone. Keys that have expired stay so. Clients
-    /// hear that a key in their cache may have changed only once, until they read it again, so that is not taken back.
-    pub fn take_back(&mut self, told: Told, keyspace: &mut Keyspace) {
+    /// Takes back what commands have told since then, because what they did is undone. The keys that stay `expired` get their
+    /// events again. Clients hear that a key in their cache may have changed only once, until they read it again, so that is not
+    /// taken back.
+    pub fn take_back(&mut self, told: Told, expired: Vec<ExpiredKey>, keyspace: &mut Keyspace) {
         self.collect(keyspace);
         self.happened.retain(|happened| happened.event == Event::EXPIRED);
+        if self.listened & Event::EXPIRED.class() != 0 {
+            let event = Event::EXPIRED;
+            self.happened.extend(expired.into_iter().map(|ExpiredKey { db, key, .. }| Happened {
+                event,
+                db,
+                key,
+            }));
+            self.happened.sort_by(|one, other| (one.db, &one.key).cmp(&(other.db, &other.key)));
+            self.happened.dedup_by(|one, other| (one.db, &one.key) == (other.db, &other.key));
+        }
         self.burst = Burst::default();
         let later = self.pushes.split_off(told.pushes.min(self.pushes.len()));
         self.pushes.extend(later.into_iter().filter(|push| push.is_invalidation()));

@@ -1,7 +1,7 @@
 //! Rolls back a script, or a transaction that is tried, so that it can begin again.
 //!
 //! Its keys get their values back (`undo.rs`), and its part of the log and its messages are dropped. Keys that only its reads have found
-//! expired stay removed, so their removal is logged again. Those that it has written come back, also with a past expiry.
+//! expired stay removed, so their removal is logged and told again. Those that it has written come back, also with a past expiry.
 
 use super::call::may_change;
 use super::resume::end_at_once;
@@ -100,14 +100,14 @@ impl Engine {
         self.log.drop_transaction();
         self.log.set_muted(false);
         undo.into_iter().for_each(|undo| undo.undo(&mut self.keyspace, &self.settings.types));
-        self.effects.take_back(told, &mut self.keyspace);
         self.scripts.rollback.is_possible = false;
-        for gone in std::mem::take(&mut self.scripts.rollback.expired) {
-            match self.keyspace.find(gone.db, self.keyspace.locate(&gone.key), &gone.key) {
-                Some(_) => self.facts.totals.expired = self.facts.totals.expired.saturating_sub(1),
-                None => self.log_removed(&gone),
-            }
-        }
+        let mut expired = std::mem::take(&mut self.scripts.rollback.expired);
+        let found = expired.len();
+        expired
+            .retain(|gone| self.keyspace.find(gone.db, self.keyspace.locate(&gone.key), &gone.key).is_none());
+        self.facts.totals.expired = self.facts.totals.expired.saturating_sub((found - expired.len()) as u64);
+        expired.iter().for_each(|gone| self.log_removed(gone));
+        self.effects.take_back(told, expired, &mut self.keyspace);
     }
 
     /// Begins to record the changes of a transaction, so that it can be rolled back.
