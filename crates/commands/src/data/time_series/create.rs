@@ -93,8 +93,12 @@ impl<'a> Named<'a> {
     }
 
     pub fn labels(&self) -> Box<[Label]> {
-        let pairs = self.labels.iter().flat_map(|words| words.chunks_exact(2));
-        pairs.map(|pair| (pair[0].into(), pair[1].into())).collect()
+        self.label_words().chunks_exact(2).map(|pair| (pair[0].into(), pair[1].into())).collect()
+    }
+
+    /// Returns the names and the values of the labels in turn.
+    pub fn label_words(&self) -> &[&[u8]] {
+        self.labels.as_deref().unwrap_or_default()
     }
 }
 

@@ -221,14 +221,14 @@ pub(super) fn rules_of_policy(
     if policy.is_empty() {
         return Ok(Vec::new());
     }
-    let (labels, most) = (named.labels(), MOST_LABELS - ADDED_LABELS.len());
-    if labels.len() > most {
+    let (words, most) = (named.label_words(), MOST_LABELS - ADDED_LABELS.len());
+    if words.len() / 2 > most {
         return Err(CommandError::of_series(&format!(
             "with ts-compaction-policy, a new series has at most {most} labels"
         )));
     }
     // Each destination has a copy of the name and the labels.
-    let copied = key.bytes.len() + labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
+    let copied = key.bytes.len() + words.iter().map(|word| word.len()).sum::<usize>();
     cx.room_for(policy.len() * copied)?;
     let rules = policy.into_iter().map(|rule| (rule, destination_of(key.bytes, &rule)));
     rules.map(|rule| check_destination(cx, key, &rule.1).map(|()| rule)).collect()
