@@ -82,7 +82,8 @@ fn a_standby_waits_for_both_sides_after_a_reboot() {
     start(&["--standby"]).following().finish();
     run(&source, "DEL key:1; INCR n; SAVE");
     let (source, target) = (source.crash(), target.crash());
-    start(&[]).fails_with(&["cannot connect"]);
+    // The kernel closes the sockets of an io_uring a moment after its process has ended, and resets what has connected meanwhile.
+    start(&[]).fails_with(&["The source", "connect"]);
     let (mut mirror, mut stopped) = (start(&["--standby"]), start(&["--standby"]));
     stopped.await_state("waiting: The source");
     stopped.finish();
