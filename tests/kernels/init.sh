@@ -20,7 +20,10 @@ set +e
 exec </dev/ttyS1 >/dev/ttyS1 2>&1
 stty raw -echo
 echo "status=0"
-while read -r line; do
-    sh -c "$line" </dev/null
-    echo "status=$?"
-done
+# The `read` of BusyBox forgets the start of a line if a child ends meanwhile, and the first process inherits the nodes. So a subshell reads.
+(
+    while read -r line; do
+        sh -c "$line" </dev/null
+        echo "status=$?"
+    done
+)
