@@ -15,8 +15,12 @@ fi
 for target; do
     echo "==> $target for $seconds seconds"
     mkdir -p "tests/fuzz/corpus/$target"
+    # To find a use after return, the sanitizer keeps frames on a stack of its own for each fiber. corosensei does not tell it when a fiber
+    # has ended, so these stacks would fill the memory.
+    options="${ASAN_OPTIONS:-}"
+    [ "$target" != script ] || options="detect_stack_use_after_return=0:$options"
     # Link-time optimisation would drop the symbols by which libFuzzer sees the coverage.
-    RUSTC_BOOTSTRAP=1 CARGO_PROFILE_RELEASE_LTO=off \
+    ASAN_OPTIONS="$options" RUSTC_BOOTSTRAP=1 CARGO_PROFILE_RELEASE_LTO=off \
         cargo fuzz run --fuzz-dir tests/fuzz --features "$features" -s "$sanitizer" "$target" \
         "tests/fuzz/corpus/$target" "tests/fuzz/seeds/$target" -- -max_total_time="$seconds"
 done
