@@ -59,6 +59,18 @@ pub fn span(len: u64, start: i64, end: i64) -> Range<u64> {
 
 /// Returns how many bits are set.
 pub fn count(bytes: &[u8]) -> u64 {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(count) = crate::vector::counting_bits(
+        #[inline(always)]
+        || count_words(bytes),
+    ) {
+        return count;
+    }
+    count_by_adding(bytes)
+}
+
+/// Counts without an instruction for the bits of a vector.
+fn count_by_adding(bytes: &[u8]) -> u64 {
     widest(
         #[inline(always)]
         || count_portably(bytes),
@@ -68,8 +80,13 @@ pub fn count(bytes: &[u8]) -> u64 {
 #[inline(always)]
 fn count_portably(bytes: &[u8]) -> u64 {
     let (blocks, rest) = bytes.as_chunks::<BLOCK>();
-    let (words, tail) = rest.as_chunks::<8>();
-    let mut count = if blocks.is_empty() { 0 } else { count_blocks(blocks) };
+    count_words(rest) + if blocks.is_empty() { 0 } else { count_blocks(blocks) }
+}
+
+#[inline(always)]
+fn count_words(bytes: &[u8]) -> u64 {
+    let (words, tail) = bytes.as_chunks::<8>();
+    let mut count = 0;
     for word in words {
         count += u64::from(u64::from_ne_bytes(*word).count_ones());
     }
@@ -357,7 +374,8 @@ mod tests {
                 let mut expected = 0;
                 for end in start..memory.len() {
                     let bytes = &memory[start..end];
-                    assert_eq!([count(bytes), count_portably(bytes)], [expected; 2], "{start}..{end}");
+                    let counts = [count(bytes), count_by_adding(bytes), count_portably(bytes)];
+                    assert_eq!(counts, [expected; 3], "{start}..{end}");
                     expected += u64::from(memory[end].count_ones());
                 }
             }

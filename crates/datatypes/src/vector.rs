@@ -1,16 +1,17 @@
 //! Vector instructions that not every processor has, chosen at run time.
 //!
 //! The program is compiled for the oldest processors of its architecture. On x86-64 that means vectors of 16 bytes, which
-//! can neither shuffle bytes nor count bits. So loops over long strings exist once more, for processors with AVX2:
+//! can neither shuffle bytes nor count bits. So loops over long strings exist once more, for newer processors:
 //!
 //! ```text
-//!     widest(|| ..)    the same source, compiled twice; the compiler chooses the instructions
-//!     Avx2::detect()   loops for which the compiler does not find the instructions, written by hand
+//!     widest(|| ..)           the same source, compiled again for AVX2; the compiler chooses the instructions
+//!     Avx2::detect()          loops for which the compiler does not find the instructions, written by hand
+//!     counting_bits(|| ..)    a loop compiled for AVX-512, which counts the bits of 64 bytes at once
 //! ```
 //!
-//! 1. Both forms of a loop give the same result. The tests of `bits.rs` and `hyperloglog/dense.rs` compare them.
-//! 2. No code here uses a raw pointer. Two operations are unsafe: to call a function that needs AVX2, for which an [`Avx2`]
-//!    is the proof, and to take an array of bytes for a vector of the same size, or the reverse.
+//! 1. All forms of a loop give the same result. The tests of `bits.rs` and `hyperloglog/dense.rs` compare them.
+//! 2. No code here uses a raw pointer. Two operations are unsafe: to call a function whose instructions have been
+//!    detected, and to take an array of bytes for a vector of the same size, or the reverse.
 //!
 //! On aarch64 every processor has NEON, so there is nothing to choose.
 #![allow(unsafe_code)]
@@ -25,6 +26,22 @@ pub(crate) fn widest<R>(work: impl FnOnce() -> R) -> R {
         return avx2.run(work);
     }
     work()
+}
+
+/// Runs `work` with an instruction that counts the bits of a vector, or returns `None` if the processor has no such
+/// instruction. `work` must be inlined, as for [`widest`].
+#[cfg(target_arch = "x86_64")]
+#[inline(always)]
+pub(crate) fn counting_bits<R>(work: impl FnOnce() -> R) -> Option<R> {
+    #[target_feature(enable = "avx512f,avx512vpopcntdq,popcnt")]
+    fn compiled_for_avx512<R>(work: impl FnOnce() -> R) -> R {
+        work()
+    }
+    let has_them = is_x86_feature_detected!("avx512f")
+        && is_x86_feature_detected!("avx512vpopcntdq")
+        && Avx2::detect().is_some();
+    // SAFETY: the processor has the instructions.
+    has_them.then(|| unsafe { compiled_for_avx512(work) })
 }
 
 /// The proof that the processor has AVX2 and POPCNT.
