@@ -71,7 +71,7 @@ pub struct Lockdown<N> {
     is_open: bool,
     grace_s: u32,
     is_wary: bool,
-    /// Whether the node knows other nodes. At the start, it has to assume so.
+    /// Whether the node knows other nodes. It assumes so until it is told.
     knows_others: bool,
     /// How many questions of rule 4 are left.
     hearing: u32,
@@ -115,6 +115,11 @@ impl<N: Ord> Lockdown<N> {
     pub fn is_default_of_cluster(&self, default: &User) -> bool {
         default.has_password()
             && self.last_answer.as_ref().is_some_and(|it| it.words() == Some(&default.rules()[..]))
+    }
+
+    /// Takes the membership before the first client comes. A node that looks for a cluster counts as a member until it is told otherwise.
+    pub fn handle_start(&mut self, knows_others: bool, joins: bool) {
+        self.handle_membership(knows_others || joins, joins);
     }
 
     /// Takes whether the node knows other nodes, and whether it looks for a cluster by itself.
@@ -272,6 +277,21 @@ mod tests {
             assert_eq!(open.verdict(), at_last);
             open.handle_membership(false, false);
             assert_eq!(open.verdict(), Take);
+        }
+    }
+
+    #[test]
+    fn only_a_node_that_is_alone_and_seeks_no_cluster_takes_changes_from_its_start() {
+        use Verdict::*;
+        for (knows_others, joins, at_once, at_last) in
+            [(false, false, Take, Take), (false, true, Wait, Refuse), (true, false, Wait, Refuse)]
+        {
+            let mut open = Lockdown::<u8>::new(true, true);
+            open.handle_start(knows_others, joins);
+            open.handle_loaded();
+            assert_eq!(open.verdict(), at_once);
+            (0..HEARING).for_each(|_| open.handle_pause());
+            assert_eq!(open.verdict(), at_last);
         }
     }
 

@@ -42,14 +42,8 @@ fn library(name: &str, version: i64) -> String {
     format!("#!lua name={name}\nredis.register_function{{{function}}}")
 }
 
-/// Repeats the command while a node that has just started or joined refuses it, as docs/manual/users.md advises.
-#[track_caller]
 fn load(server: &Server, name: &str, version: i64) {
-    let reply = wait::until(PATIENCE, || {
-        let reply = server.client().call(&["FUNCTION", "LOAD", "REPLACE", &library(name, version)]).text();
-        (reply != "LOADING This node has not heard its cluster yet").then_some(reply)
-    });
-    assert_eq!(reply.as_deref(), Some(name));
+    assert_eq!(server.client().call(&["FUNCTION", "LOAD", "REPLACE", &library(name, version)]).text(), name);
 }
 
 /// Waits until all nodes run this version of a function, or have none of that name.

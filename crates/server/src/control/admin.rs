@@ -87,6 +87,8 @@ pub struct Parts {
     pub cores: Vec<Sender<Inbound>>,
     /// The mailbox of the cluster's executor, in cluster mode.
     pub bus: Option<Sender<ToBus>>,
+    /// Whether the node knows other nodes of a cluster at its start.
+    pub knows_others: bool,
     /// The mailbox of the hub, and what the hub needs at its start.
     pub hub: (Sender<ToHub>, super::hub::Parts),
     /// This executor's mailbox.
@@ -104,7 +106,7 @@ pub struct Parts {
 /// Starts the executor, and on it the hub.
 pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
     // The first verdict has to be in force before a core has clients.
-    let lockdown = lockdown::Guard::load(&parts.config, &parts.facts);
+    let lockdown = lockdown::Guard::load(&parts.config, &parts.facts, parts.knows_others);
     // Writes wake this executor, and with epoll a wake-up costs a fraction of what it costs with io_uring.
     spawn_executor("admin", runtime::Engine::Epoll, move |cx| run(cx, parts, lockdown))
 }

@@ -121,6 +121,8 @@ pub struct Parts {
 pub struct Bus {
     /// The routing with which the cores start.
     pub first_routing: Arc<RoutingMap>,
+    /// Whether nodes.conf has named another node.
+    pub knew_others: bool,
     _executor: Executor,
     /// Holds nodes.conf locked while the process runs.
     _lock: FileLock,
@@ -147,11 +149,11 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
         Err(error) => return Err(format!("cannot read {}: {error}", file.display()).into()),
     };
     let later = save_at_start(&mut cluster, &file, &parts)?;
-    let first_routing = cluster.routing_map();
+    let (first_routing, knew_others) = (cluster.routing_map(), cluster.knows_others());
     // Its sets of slots are large, and a build without optimisation copies a task's state many times on the stack.
     let cluster = Box::new(cluster);
     let executor = spawn_executor("bus", parts.engine, move |cx| run(cx, parts, (cluster, later), file))?;
-    Ok(Bus { first_routing, _executor: executor, _lock: lock })
+    Ok(Bus { first_routing, knew_others, _executor: executor, _lock: lock })
 }
 
 /// Locks nodes.conf. Fails if another node has it locked: two nodes with one nodes.conf would destroy it. The locked

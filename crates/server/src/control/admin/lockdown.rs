@@ -34,11 +34,12 @@ pub struct Guard {
 
 impl Guard {
     /// Returns a guard if the node shares changes. Then its bus is authenticated and encrypted, as hashes of passwords need.
-    pub fn load(config: &Config, facts: &NodeFacts) -> Option<Guard> {
+    pub fn load(config: &Config, facts: &NodeFacts, knows_others: bool) -> Option<Guard> {
         (config.acl_cluster() || config.config_cluster()).then(|| {
             let file = beside_nodes_conf(config, b".closed");
             let has_file = !matches!(unless_missing(read_file(&file)), Ok(None));
-            let state = Lockdown::new(is_open(config), has_file);
+            let mut state = Lockdown::new(is_open(config), has_file);
+            state.handle_start(knows_others, config.cluster_join().next().is_some());
             facts.change_gate.set(state.verdict());
             Guard {
                 state,
