@@ -225,6 +225,20 @@ fn a_query_has_the_series_of_all_shards() {
 }
 
 #[test]
+fn a_rule_shows_no_series_to_a_user_that_may_only_write_it() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client();
+    for line in ["TS.CREATE secret", "TS.CREATE mine", "ACL SETUSER app on nopass %W~secret ~mine +@all"] {
+        call(&mut client, line).ok();
+    }
+    call(&mut client, "AUTH app any").ok();
+    let refusal = call(&mut client, "TS.CREATERULE secret mine AGGREGATION max 10").text();
+    assert!(refusal.starts_with("NOPERM"), "{refusal}");
+    call(&mut client, "TS.CREATERULE mine secret AGGREGATION max 10").ok();
+    call(&mut client, "TS.DELETERULE mine secret").ok();
+}
+
+#[test]
 fn a_destination_that_moves_to_another_shard_has_all_buckets() {
     let [first, second] =
         [(); 2].map(|()| Setup::subject(2).cluster().with("cluster-allow-cross-slot", "yes").start());

@@ -35,7 +35,9 @@ const MAKES: &[KeySpec] = &[at(1, &[RW, INSERT])];
 const UPDATES: &[KeySpec] = &[at(1, &[RW, UPDATE])];
 const UPDATES_EACH: &[KeySpec] = &[through(1, -1, 3, &[RW, UPDATE])];
 const DELETES: &[KeySpec] = &[at(1, &[RW, DELETE])];
-const LINKS: &[KeySpec] = &[at(1, &[RW, UPDATE]), at(2, &[RW, UPDATE])];
+/// A rule copies what the source holds, so its maker needs the right to read it.
+const LINKS: &[KeySpec] = &[at(1, &[RW, ACCESS, UPDATE]), at(2, &[RW, UPDATE])];
+const UNLINKS: &[KeySpec] = &[at(1, &[RW, UPDATE]), at(2, &[RW, UPDATE])];
 
 const fn read(row: Command, arity: i16, keys: &'static [KeySpec]) -> Command {
     row.arity(arity).keys(keys).flags(&[Flags::READONLY]).acl(Categories::TIMESERIES)
@@ -67,7 +69,7 @@ pub(crate) const TABLE: &[Command] = &[
     write(Command::new("ts.createrule", links::createrule), -6, LINKS).with_further(links::further_of_both),
     adding(Command::new("ts.decrby", add::decrby), -3),
     shrink(Command::new("ts.del", add::del), -4, DELETES).with_further(links::further_of_first),
-    shrink(Command::new("ts.deleterule", links::deleterule), 3, LINKS).flags(&[Flags::FAST]),
+    shrink(Command::new("ts.deleterule", links::deleterule), 3, UNLINKS).flags(&[Flags::FAST]),
     read(Command::new("ts.get", read::get), -2, READS).with_further(read::further),
     adding(Command::new("ts.incrby", add::incrby), -3),
     read(Command::new("ts.info", info::info), -2, READS).with_further(links::further_of_first),
