@@ -17,7 +17,8 @@
 //! 4. When an open node starts or joins, anonymous changes wait until most nodes are known to be open, or for [`HEARING`] questions.
 //!    Nodes that are down or old never answer, and a cluster without a password has to work with them.
 //! 5. A node is *wary* once it is closed, or gets more closed answers than open ones, and stays so over restarts. While it is open, it
-//!    refuses anonymous changes. That ends when most nodes are known to be open, or when an operator opens the node.
+//!    refuses anonymous changes. That ends when most nodes are known to be open, when an operator opens the node, or when it is alone.
+//!    So an anonymous client must not make it forget other nodes either.
 
 use crate::sharing::{Book, Entry, Ledger, Message, USER};
 use crate::{User, DEFAULT};

@@ -254,6 +254,7 @@ fn a_member_that_has_lost_its_password_takes_no_anonymous_change() {
             assert!(reply.iter().all(|it| it.is_error()), "{command:?}: {reply:?}");
         }
     };
+    let id_of_b = say(&mut client_of(&b, "default"), "CLUSTER MYID").text();
     files[0].write("");
     let a = a.stop().start_again();
     refuses(&a);
@@ -263,7 +264,14 @@ fn a_member_that_has_lost_its_password_takes_no_anonymous_change() {
     // The node hears nobody, and remembers the password.
     let [a, b, _c] = [a, b, c].map(Server::crash);
     let a = a.start_again();
-    refuses(&a);
+    // Alone, it would take any change. The first round comes while the node waits for answers, and the second after that.
+    for _ in 0..2 {
+        for line in ["CLUSTER RESET", "CLUSTER RESET HARD", &format!("CLUSTER FORGET {id_of_b}")] {
+            let reply = say(&mut a.client(), line).text();
+            assert!(reply.starts_with("LOADING") || reply.starts_with("NOPERM"), "{line}: {reply}");
+        }
+        refuses(&a);
+    }
 
     // The node remembers nothing, and hears a minority.
     let (a, b) = (a.crash(), b.start_again());
@@ -285,6 +293,15 @@ fn a_cluster_without_a_password_takes_changes_while_nodes_are_down_or_get_one() 
     let (b, c) = (b.start_again(), c.start_again());
     say(&mut b.client(), "ACL SETUSER second on >pw").ok();
     await_true("the users spread", || ["first", "second"].iter().all(|user| admits(&c, user, "pw")));
+}
+
+#[test]
+fn a_member_of_a_cluster_without_a_password_can_leave_it_right_after_its_start() {
+    let (_files, servers) = three_members("");
+    let [a, _b, _c] = servers.map(Server::crash);
+    let a = a.start_again();
+    say(&mut a.client(), "CLUSTER RESET").ok();
+    say(&mut a.client(), "ACL SETUSER own on >pw").ok();
 }
 
 #[test]

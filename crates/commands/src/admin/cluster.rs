@@ -270,6 +270,7 @@ fn meet(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 
 /// CLUSTER FORGET node-id
 fn forget(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+    cx.node.change_gate.check_forgetting(cx.session.user)?;
     let routing = cx.cluster.forget(cx.cluster_ms, args.get(2));
     changed(cx, routing, reply)
 }
@@ -283,6 +284,7 @@ fn reset(cx: &mut ClusterExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result 
         Some(option) if option.eq_ignore_ascii_case(b"hard") => true,
         Some(_) => return Err(CommandError::Syntax),
     };
+    cx.node.change_gate.check_forgetting(cx.session.user)?;
     let Some(has_keys) = cx.has_keys(ToCount::All) else { return Ok(()) };
     let routing = cx.cluster.reset(cx.cluster_ms, hard, has_keys);
     if routing.is_ok() {

@@ -137,7 +137,7 @@ impl CommandError {
 
     /// A node without a password refuses a change that would reach nodes with one.
     pub fn lacks_password_of_cluster() -> CommandError {
-        let text = "NOPERM This node lacks the password of its cluster, so the user 'default' cannot change users, directives or functions";
+        let text = "NOPERM This node lacks the password of its cluster, so the user 'default' cannot change users, directives or functions, or forget nodes";
         CommandError::Text(text.into())
     }
 

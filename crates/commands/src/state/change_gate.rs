@@ -3,24 +3,38 @@
 use crate::error::CommandError;
 use acl::lockdown::Verdict;
 use acl::UserId;
-use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 /// The verdict in force. The default is [`Verdict::Take`].
 #[derive(Debug, Default)]
-pub struct ChangeGate(AtomicU8);
+pub struct ChangeGate {
+    verdict: AtomicU8,
+    /// Whether the node has reason to believe that its cluster has a password.
+    is_wary: AtomicBool,
+}
 
 impl ChangeGate {
     /// Puts a verdict in force, and returns whether it is a new one.
-    pub fn set(&self, verdict: Verdict) -> bool {
-        self.0.swap(verdict as u8, Ordering::AcqRel) != verdict as u8
+    pub fn set(&self, verdict: Verdict, is_wary: bool) -> bool {
+        self.is_wary.store(is_wary, Ordering::Release);
+        self.verdict.swap(verdict as u8, Ordering::AcqRel) != verdict as u8
     }
 
     /// Fails if this user may not change users, directives or functions at the moment.
     pub fn check(&self, user: UserId) -> Result<(), CommandError> {
-        match self.0.load(Ordering::Acquire) {
+        match self.verdict.load(Ordering::Acquire) {
             verdict if verdict == Verdict::Take as u8 || user != UserId::DEFAULT => Ok(()),
             verdict if verdict == Verdict::Wait as u8 => Err(CommandError::cluster_not_heard()),
             _ => Err(CommandError::lacks_password_of_cluster()),
+        }
+    }
+
+    /// Fails if this user may not make the node forget other nodes. A node that is alone takes any change, and brings it along when it
+    /// joins again.
+    pub fn check_forgetting(&self, user: UserId) -> Result<(), CommandError> {
+        match self.is_wary.load(Ordering::Acquire) {
+            true => self.check(user),
+            false => Ok(()),
         }
     }
 }

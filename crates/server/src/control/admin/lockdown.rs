@@ -40,7 +40,7 @@ impl Guard {
             let has_file = !matches!(unless_missing(read_file(&file)), Ok(None));
             let mut state = Lockdown::new(is_open(config), has_file);
             state.handle_start(knows_others, config.cluster_join().next().is_some());
-            facts.change_gate.set(state.verdict());
+            facts.change_gate.set(state.verdict(), state.is_wary());
             Guard {
                 state,
                 file,
@@ -146,7 +146,8 @@ impl Admin {
         let Some(guard) = &mut self.lockdown else { return };
         let is_closing = guard.closing.1 > 0;
         let verdict = if is_closing { Verdict::Refuse } else { guard.state.verdict() };
-        if self.facts.change_gate.set(verdict) && verdict == Verdict::Refuse && !is_closing {
+        let is_new = self.facts.change_gate.set(verdict, guard.state.is_wary());
+        if is_new && verdict == Verdict::Refuse && !is_closing {
             tracing::warn!(
                 "This node has no password, and its cluster has or had one. Anybody can use its data, but not change users, directives or functions. Add 'requirepass' or the users to its configuration"
             );
