@@ -331,6 +331,7 @@ fn an_export_names_what_another_server_refuses_or_does_not_get() {
         "FT.CREATE idx SCHEMA f TAG",
         "SET plain v",
         "HSETEX tokens EX 9999 FIELDS 1 a 1",
+        "TS.ADD load 1 1 DUPLICATE_POLICY last",
         "SELECT 2",
         "BF.ADD seen a",
     ] {
@@ -341,7 +342,9 @@ fn an_export_names_what_another_server_refuses_or_does_not_get() {
         let file = node.dir().join(version);
         let said =
             run_ok(&["export", "--from", &address(&node), "--to", text(&file), "--rdb-version", version]);
-        for told in ["300 keys have the type ReJSON-RL", "\"seen\" in database 2", "\"idx\""] {
+        for told in
+            ["300 keys have the type ReJSON-RL", "\"seen\" in database 2", "\"idx\"", "own format RSlot-TS-"]
+        {
             assert!(said.contains(told), "{told}: {said}");
         }
         assert_eq!(said.matches("\"document").count(), 20, "{said}");

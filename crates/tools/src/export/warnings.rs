@@ -14,6 +14,8 @@ const NAMES: usize = 20;
 enum Reason {
     /// The value has the type of a module, with this name.
     Module(&'static str),
+    /// The value has a format of this name, which only Ringslot reads.
+    Own(&'static str),
     Array,
     Unreadable,
     FieldExpiry,
@@ -55,7 +57,10 @@ impl Warnings {
     fn reason(&self, value: &Value) -> Option<Reason> {
         match value {
             _ if value.as_ref().is_array() => (self.version != ARRAYS).then_some(Reason::Array),
-            Value::Extension(value) => Some(Reason::Module(rdb::module::kind_of(value.as_ref()).name)),
+            Value::Extension(value) => Some(match rdb::module::id_of(value.as_ref()).find() {
+                Some((_, format)) if format.name.starts_with("RSlot-") => Reason::Own(format.name),
+                _ => Reason::Module(rdb::module::kind_of(value.as_ref()).name),
+            }),
             Value::Hash(hash) if self.version < FIELD_EXPIRY => {
                 hash.as_ref().next_expiry().map(|_| Reason::FieldExpiry)
             }
@@ -84,6 +89,9 @@ impl fmt::Display for Warnings {
                 Reason::Module(name) => format!(
                     "{count} keys have the type {name}. A server without the module for it refuses the whole file. \
                      SCAN with `TYPE {name}` finds all of them."
+                ),
+                Reason::Own(name) => format!(
+                    "{count} keys have Ringslot's own format {name}. Redis and Valkey refuse the whole file, with any module."
                 ),
                 Reason::Array => format!(
                     "{count} keys are arrays. Valkey, and Redis before 8.8, refuse the whole file. SCAN with `TYPE array` finds all of them."
