@@ -235,6 +235,11 @@ fn a_rule_shows_no_series_to_a_user_that_may_only_write_it() {
     let refusal = call(&mut client, "TS.CREATERULE secret mine AGGREGATION max 10").text();
     assert!(refusal.starts_with("NOPERM"), "{refusal}");
     call(&mut client, "TS.CREATERULE mine secret AGGREGATION max 10").ok();
+    let Value::Bulk(payload) = call(&mut client, "DUMP mine") else { panic!("no payload") };
+    let restore = [&b"RESTORE"[..], b"mine", b"0", &payload, b"REPLACE"];
+    client.call(&restore).ok();
+    call(&mut client, "ACL SETUSER app resetkeys %W~*").ok();
+    assert!(client.call(&restore).text().starts_with("NOPERM A series with compaction rules"));
     call(&mut client, "TS.DELETERULE mine secret").ok();
 }
 

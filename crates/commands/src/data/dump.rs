@@ -18,9 +18,10 @@ use crate::error::CommandError;
 use crate::framework::dump::portable::{self, Portable};
 use crate::framework::dump::value;
 use crate::framework::later::{Restored, STEPS_FROM};
+use crate::framework::rights::Call;
 use crate::framework::table::{at, Categories, Command, Flags, KeySpec, Trait};
 use crate::framework::{Event, Exec, Removal, Steps};
-use crate::spec::key_flags::{ACCESS, OW, RO, UPDATE};
+use crate::spec::key_flags::{ACCESS, OW, RO, RW, UPDATE};
 use keyspace::OwnedRecord;
 use rdb::file::Usage;
 use resp::{parse_integer, Args, Reply};
@@ -69,6 +70,17 @@ fn dump(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
+/// Fails unless the user of a RESTORE may read its key, too. A series with a rule would show what others write to it.
+fn check_reading(cx: &Exec, args: Args) -> Outcome {
+    const KEYS: &[KeySpec] = &[at(1, &[RW, ACCESS, UPDATE])];
+    const READING: &Command = &restoring("restore").keys(KEYS);
+    let call = Call::new((cx.session.last_command, READING), args, cx.session, cx.config);
+    match cx.config.users().get(cx.session.user).is_some_and(|user| user.check(&call).is_err()) {
+        true => Err(CommandError::rules_need_reading()),
+        false => Ok(()),
+    }
+}
+
 /// `RESTORE | RESTORE-ASKING key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]`
 fn restore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let options = Options::read(args)?;
@@ -111,6 +123,9 @@ fn restore(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         value::clock(cx.config.maxmemory_policy(), cx.keys.keyspace(), cx.now.unix_ms(), options.usage);
     let mut record = OwnedRecord { value: value::to_store(value), expiry, clock };
     super::time_series::rename(&mut record.value, key.bytes);
+    if super::time_series::has_rules(&mut record.value) {
+        check_reading(cx, args)?;
+    }
     let db = cx.keys.db();
     let before = cx.type_for_events(db, key);
     cx.keys.put(&key, record);

@@ -15,7 +15,7 @@ mod request;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use access::{check_name_may_change, rename};
+pub(crate) use access::{check_name_may_change, has_rules, rename};
 
 use crate::error::CommandError;
 use crate::framework::patch::Changes;

@@ -130,6 +130,13 @@ impl CommandError {
         CommandError::Text(format!("ERR {why}").into())
     }
 
+    /// RESTORE of a series with rules, by a user that may only write its key.
+    pub fn rules_need_reading() -> CommandError {
+        CommandError::Text(
+            "NOPERM A series with compaction rules needs the permission to read its key".into(),
+        )
+    }
+
     /// A node without a password does not know yet whether its cluster has one.
     pub fn cluster_not_heard() -> CommandError {
         CommandError::Text("LOADING This node has not heard its cluster yet".into())

@@ -44,6 +44,11 @@ pub(crate) fn rename(value: &mut OwnedValue, key: &[u8]) {
     taken(value).into_iter().for_each(|series| series.set_name(key));
 }
 
+/// Returns whether a value is a series with rules.
+pub(crate) fn has_rules(value: &mut OwnedValue) -> bool {
+    taken(value).is_some_and(|series| !series.rules().is_empty())
+}
+
 /// Refuses to rename or move a series that a rule names, which would end the compaction in silence.
 pub(crate) fn check_name_may_change(entry: Entry<'_>) -> Outcome {
     match series_of(entry) {
