@@ -118,11 +118,6 @@ impl<N: Ord> Lockdown<N> {
             && self.last_answer.as_ref().is_some_and(|it| it.words() == Some(&default.rules()[..]))
     }
 
-    /// Takes the membership before the first client comes. A node that looks for a cluster counts as a member until it is told otherwise.
-    pub fn handle_start(&mut self, knows_others: bool, joins: bool) {
-        self.handle_membership(knows_others || joins, joins);
-    }
-
     /// Takes whether the node knows other nodes, and whether it looks for a cluster by itself.
     pub fn handle_membership(&mut self, knows_others: bool, joins: bool) {
         match (std::mem::replace(&mut self.knows_others, knows_others), knows_others) {
@@ -285,10 +280,10 @@ mod tests {
     fn only_a_node_that_is_alone_and_seeks_no_cluster_takes_changes_from_its_start() {
         use Verdict::*;
         for (knows_others, joins, at_once, at_last) in
-            [(false, false, Take, Take), (false, true, Wait, Refuse), (true, false, Wait, Refuse)]
+            [(false, false, Take, Take), (false, true, Wait, Take), (true, false, Wait, Refuse)]
         {
             let mut open = Lockdown::<u8>::new(true, true);
-            open.handle_start(knows_others, joins);
+            open.handle_membership(knows_others, joins);
             open.handle_loaded();
             assert_eq!(open.verdict(), at_once);
             (0..HEARING).for_each(|_| open.handle_pause());

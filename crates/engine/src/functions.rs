@@ -11,7 +11,7 @@
 
 use super::Engine;
 use crate::admission::command_flags;
-use commands::functions::{Library, Named, MOST_SHARED_BYTES};
+use commands::functions::{Library, Named, Shared, MOST_SHARED_BYTES};
 use commands::table::Flags;
 use commands::{CommandError, Session};
 use rdb::dump::{open, open_with_optional_checksum, seal, COMMON_VERSION};
@@ -155,11 +155,9 @@ impl Engine {
                 functions: library.functions.len(),
                 declared: declared(&library.functions),
             });
-            if self.facts.node.functions.replace(
-                version,
-                libraries.collect(),
-                sharer.is_some().then_some(&named),
-            ) {
+            let gate = &self.facts.node.change_gate;
+            let shared = sharer.as_ref().map(|session| Shared { named: &named, user: session.user, gate });
+            if self.facts.node.functions.replace(version, libraries.collect(), shared)? {
                 sharer.into_iter().for_each(|session| self.facts.await_ledger(session));
                 self.scripts.libraries = Some(version + 1);
                 return Ok(());

@@ -9,6 +9,7 @@ use crate::access::acl::{assert_closed, client_of, raw_reply, say};
 use crate::access::acl_cluster::{join, node};
 use ringslot_tests::nodes::{self, join_halves};
 use ringslot_tests::program::Program;
+use ringslot_tests::reply::Value;
 use ringslot_tests::server::{free_port, refusal, Server, Setup, TempDir};
 use ringslot_tests::wait;
 
@@ -281,6 +282,35 @@ fn a_member_that_has_lost_its_password_takes_no_anonymous_change() {
     refuses(&a);
     say(&mut a.client(), "CONFIG SET requirepass pw").ok();
     assert!(has_new_password(&a, "default") && !admits(&b, "guest", "pw"));
+}
+
+#[test]
+fn a_library_that_is_loaded_while_its_node_joins_replaces_none_of_the_cluster() {
+    let library =
+        |text: &str| format!("#!lua name=l\nredis.register_function('f', function() return '{text}' end)");
+    let setup = node().with("config-cluster", "yes");
+    let member = setup.clone().with("requirepass", "pw").start();
+    let mut admin = client_of(&member, "default");
+    say(&mut admin, "CLUSTER ADDSLOTSRANGE 0 16383").ok();
+    assert_eq!(admin.call(&["FUNCTION", "LOAD", &library("own")]).text(), "l");
+    // The loop makes each load slow, so that one is under way when the node joins.
+    let slow = library("other") + "\nfor _ = 1, 1000000 do end";
+    let (new, load) = (setup.start(), ["FUNCTION", "LOAD", "REPLACE", &slow]);
+    let mut anonymous = new.client();
+    assert_eq!(anonymous.call(&load).text(), "l");
+    std::thread::scope(|scope| {
+        scope.spawn(|| while anonymous.try_call(&load).is_ok_and(|it| !it.text().starts_with("NOAUTH")) {});
+        say(&mut admin, &format!("CLUSTER MEET 127.0.0.1 {}", new.port())).ok();
+    });
+    await_true("the new node has the cluster's library", || {
+        let listed = say(&mut client_of(&new, "default"), "FUNCTION LIST WITHCODE");
+        listed
+            .items()
+            .iter()
+            .flat_map(|it| it.items())
+            .any(|it| matches!(it, Value::Bulk(code) if *code == library("own").into_bytes()))
+    });
+    assert_eq!(say(&mut admin, "FCALL f 0").text(), "own");
 }
 
 #[test]

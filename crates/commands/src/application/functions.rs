@@ -7,7 +7,7 @@ use crate::application::scripting::{call, is_flush, kill_here, killed, read_only
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, ScriptCall, Trait};
 use crate::framework::Exec;
-use crate::state::functions::{Library, Named};
+use crate::state::functions::{Library, Named, Shared};
 use rdb::dump::{seal, COMMON_VERSION};
 use rdb::file::write_function;
 use resp::{Args, Reply};
@@ -89,7 +89,7 @@ fn delete(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         if others.len() == libraries.len() && cx.session.stream.is_none() && !may_be_gone {
             return Err(CommandError::no_library());
         }
-        if functions.replace(version, others, named.as_ref()) {
+        if functions.replace(version, others, named.as_ref().and_then(|named| shared(cx, named)))? {
             break;
         }
     }
@@ -101,6 +101,10 @@ fn delete(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
 /// Returns whether the ledger of `config-cluster` gets the changes of this command.
 fn is_shared(cx: &Exec<'_>) -> bool {
     cx.config.config_cluster() && cx.session.stream.is_none()
+}
+
+fn shared<'a>(cx: &'a Exec<'_>, named: &'a Named) -> Option<Shared<'a>> {
+    is_shared(cx).then(|| Shared { named, user: cx.session.user, gate: &cx.facts.node.change_gate })
 }
 
 fn check_gate(cx: &Exec<'_>) -> Result {
@@ -136,9 +140,8 @@ fn flush(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     if !is_flush(args) {
         return Err(CommandError::function_flush_option());
     }
-    check_gate(cx)?;
     let (functions, named) = (&cx.facts.node.functions, Named { flushes: true, names: Vec::new() });
-    while !functions.replace(functions.version(), Vec::new(), is_shared(cx).then_some(&named)) {}
+    while !functions.replace(functions.version(), Vec::new(), shared(cx, &named))? {}
     // Redis counts FLUSH as a change even where there was no library.
     note_change(cx);
     reply.ok();

@@ -6,7 +6,10 @@
 //! With `config-cluster`, the [`Changes`] of clients are kept until the control plane takes them for the ledger. Their replies wait
 //! until the ledger is stored: otherwise it would undo them after a crash.
 
+use super::change_gate::ChangeGate;
+use crate::error::CommandError;
 use crate::spec::flags::Flags;
+use acl::UserId;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -50,6 +53,17 @@ pub struct Named {
     pub names: Vec<Arc<str>>,
 }
 
+/// A client's change that is meant for the ledger.
+#[derive(Clone, Copy, Debug)]
+pub struct Shared<'a> {
+    /// What it is about.
+    pub named: &'a Named,
+    /// The client's user.
+    pub user: UserId,
+    /// Says whether that user may make the change.
+    pub gate: &'a ChangeGate,
+}
+
 /// Keeps the libraries of a node.
 #[derive(Debug, Default)]
 pub struct Functions {
@@ -87,15 +101,23 @@ impl Functions {
         self.version.load(Ordering::Acquire)
     }
 
-    /// Puts other libraries in the place of all, unless somebody has changed them since `version`. Returns whether it did. What
-    /// is `named` is kept for [`Functions::take_changes`].
-    pub fn replace(&self, version: u64, mut libraries: Vec<Library>, named: Option<&Named>) -> bool {
+    /// Puts other libraries in the place of all, unless somebody has changed them since `version`. Returns whether it did.
+    ///
+    /// A `shared` change is kept for [`Functions::take_changes`], and fails if the gate is closed. The gate is asked under the lock,
+    /// so whoever closes it and then takes the changes has all that have passed it.
+    pub fn replace(
+        &self,
+        version: u64,
+        mut libraries: Vec<Library>,
+        shared: Option<Shared<'_>>,
+    ) -> Result<bool, CommandError> {
         libraries.sort_by(|a, b| a.name.cmp(&b.name));
         let (old, changes) = &mut *self.lock();
         if self.version() != version {
-            return false;
+            return Ok(false);
         }
-        if let Some(Named { flushes, names }) = named {
+        if let Some(Shared { named: Named { flushes, names }, user, gate }) = shared {
+            gate.check(user)?;
             if *flushes {
                 changes.flushes = true;
                 changes.codes.values_mut().for_each(|code| *code = None);
@@ -106,13 +128,14 @@ impl Functions {
         }
         *old = libraries.into();
         self.version.fetch_add(1, Ordering::Release);
-        true
+        Ok(true)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use acl::lockdown::Verdict;
 
     #[test]
     fn a_change_that_came_too_late_is_not_made() {
@@ -124,15 +147,20 @@ mod tests {
         };
         let functions = Functions::default();
         let version = functions.version();
-        assert!(functions.replace(version, vec![library("b"), library("a")], None));
-        assert!(!functions.replace(version, Vec::new(), None));
+        assert_eq!(functions.replace(version, vec![library("b"), library("a")], None), Ok(true));
+        assert_eq!(functions.replace(version, Vec::new(), None), Ok(false));
         let (all, version) = functions.all();
         assert_eq!(all.iter().map(|library| &*library.name).collect::<Vec<_>>(), ["a", "b"]);
-        assert!(functions.replace(
-            version,
-            vec![library("c")],
-            Some(&Named { flushes: true, names: vec!["c".into()] })
-        ));
+        let (named, gate) = (Named { flushes: true, names: vec!["c".into()] }, ChangeGate::default());
+        let shared = Some(Shared { named: &named, user: UserId::DEFAULT, gate: &gate });
+        gate.set(Verdict::Wait, false);
+        assert_eq!(
+            functions.replace(version, vec![library("c")], shared),
+            Err(CommandError::cluster_not_heard())
+        );
+        assert!(functions.take_changes().0.codes.is_empty());
+        gate.set(Verdict::Take, false);
+        assert_eq!(functions.replace(version, vec![library("c")], shared), Ok(true));
         let (changes, now) = functions.take_changes();
         let codes: Vec<(&str, bool)> =
             changes.codes.iter().map(|(name, code)| (&**name, code.is_some())).collect();

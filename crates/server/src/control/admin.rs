@@ -269,12 +269,7 @@ async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
             }
             ToAdmin::IndexesChanged(error) => admin.share_indexes(&cx, indexes::Event::Ended(error)).await,
             ToAdmin::Membership(membership) => {
-                let joins = admin.config.cluster_join().next().is_some();
-                admin
-                    .lockdown
-                    .iter_mut()
-                    .for_each(|it| it.state.handle_membership(membership.knows_others, joins));
-                admin.ask_for_password().await;
+                admin.note_place_for_lockdown(membership).await;
                 admin.share_indexes(&cx, indexes::Event::Place(membership)).await;
                 admin.note_membership(membership);
                 admin.note_place_for_settings(&cx, membership).await;

@@ -149,11 +149,24 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
         Err(error) => return Err(format!("cannot read {}: {error}", file.display()).into()),
     };
     let later = save_at_start(&mut cluster, &file, &parts)?;
-    let (first_routing, knew_others) = (cluster.routing_map(), cluster.knows_others());
+    let (first_routing, membership) = (cluster.routing_map(), membership_of(&cluster));
+    // The admin executor has to know this before the first request of a client.
+    parts
+        .admin
+        .try_push(ToAdmin::Membership(membership))
+        .map_err(|_| "the admin executor's mailbox is full")?;
     // Its sets of slots are large, and a build without optimisation copies a task's state many times on the stack.
     let cluster = Box::new(cluster);
     let executor = spawn_executor("bus", parts.engine, move |cx| run(cx, parts, (cluster, later), file))?;
-    Ok(Bus { first_routing, knew_others, _executor: executor, _lock: lock })
+    Ok(Bus { first_routing, knew_others: membership.knows_others, _executor: executor, _lock: lock })
+}
+
+fn membership_of(cluster: &Cluster) -> Membership {
+    Membership {
+        knows_others: cluster.knows_others(),
+        has_slots: cluster.leads(),
+        may_change_data: cluster.may_change_data(),
+    }
 }
 
 /// Locks nodes.conf. Fails if another node has it locked: two nodes with one nodes.conf would destroy it. The locked
@@ -343,11 +356,7 @@ async fn tick(cx: Ctx, events: Sender<ToBus>) {
 impl Driver {
     /// Tells the admin executor this node's place in its cluster, if that is not what it was `told` last.
     fn tell_membership(&self, told: &mut Option<Membership>) {
-        let now = Membership {
-            knows_others: self.cluster.knows_others(),
-            has_slots: self.cluster.leads(),
-            may_change_data: self.cluster.may_change_data(),
-        };
+        let now = membership_of(&self.cluster);
         if *told != Some(now) && self.admin.try_push(ToAdmin::Membership(now)).is_ok() {
             *told = Some(now);
         }

@@ -3,7 +3,7 @@
 
 use super::Admin;
 use crate::control::storage::places::beside_nodes_conf;
-use crate::messages::{ToAdmin, ToBus};
+use crate::messages::{Membership, ToAdmin, ToBus};
 use acl::lockdown::{Lockdown, Origin, Reaction, Verdict, ASK_AGAIN};
 use cluster::NodeId;
 use commands::exec::ControlAction;
@@ -39,7 +39,7 @@ impl Guard {
             let file = beside_nodes_conf(config, b".closed");
             let has_file = !matches!(unless_missing(read_file(&file)), Ok(None));
             let mut state = Lockdown::new(is_open(config), has_file);
-            state.handle_start(knows_others, config.cluster_join().next().is_some());
+            state.handle_membership(knows_others, config.cluster_join().next().is_some());
             facts.change_gate.set(state.verdict(), state.is_wary());
             Guard {
                 state,
@@ -139,6 +139,16 @@ impl Admin {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Takes what the cluster's executor tells of this node. A node that has joined closes the gate before it shares anything.
+    pub(super) async fn note_place_for_lockdown(&mut self, membership: Membership) {
+        let Some(guard) = &mut self.lockdown else { return };
+        guard.state.handle_membership(membership.knows_others, self.config.cluster_join().next().is_some());
+        if guard.state.verdict() == Verdict::Wait {
+            self.facts.change_gate.set(Verdict::Wait, guard.state.is_wary());
+        }
+        self.ask_for_password().await;
     }
 
     /// After each event: puts the verdict in force, and runs the requests that have waited for it.

@@ -125,6 +125,10 @@ impl SharedSettings {
 impl Admin {
     /// Takes what the cluster's executor tells of this node.
     pub(super) async fn note_place_for_settings(&mut self, cx: &Ctx, membership: Membership) {
+        // What clients have done while the node was alone stays out of the ledger (rule 1).
+        if self.shared_settings.as_ref().is_some_and(|it| it.membership.is_some_and(Membership::is_alone)) {
+            self.share_libraries(cx).await;
+        }
         let Some(shared) = &mut self.shared_settings else { return };
         shared.membership = Some(membership);
         if membership.is_alone() && shared.exchange.ledger().entries().next().is_some() {
