@@ -42,6 +42,13 @@ pub struct Format {
     pub version: u16,
 }
 
+impl Format {
+    /// Returns whether only Ringslot reads the format. The names of all such formats begin alike.
+    pub fn is_own(self) -> bool {
+        self.name.starts_with("RSlot-")
+    }
+}
+
 /// The compact form of a type. A value in this form is stored as one string field, in the first format of its kind.
 #[derive(Clone, Copy, Debug)]
 pub struct Compact {

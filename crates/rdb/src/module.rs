@@ -103,12 +103,17 @@ pub fn kind_of(value: ExtensionRef<'_>) -> &'static Kind {
     }
 }
 
-/// Returns the number under which a value is stored.
-pub fn id_of(value: ExtensionRef<'_>) -> ModuleId {
-    ModuleId::of(match value {
+/// Returns the format in which a value is stored.
+pub fn format_of(value: ExtensionRef<'_>) -> Format {
+    match value {
         ExtensionRef::Compact(form, _) => compact(form).0.formats[0],
         ExtensionRef::Large(boxed) => boxed.format(),
-    })
+    }
+}
+
+/// Returns the number under which a value is stored.
+pub fn id_of(value: ExtensionRef<'_>) -> ModuleId {
+    ModuleId::of(format_of(value))
 }
 
 /// Returns the string that a value in a compact form stands for.

@@ -57,8 +57,8 @@ impl Warnings {
     fn reason(&self, value: &Value) -> Option<Reason> {
         match value {
             _ if value.as_ref().is_array() => (self.version != ARRAYS).then_some(Reason::Array),
-            Value::Extension(value) => Some(match rdb::module::id_of(value.as_ref()).find() {
-                Some((_, format)) if format.name.starts_with("RSlot-") => Reason::Own(format.name),
+            Value::Extension(value) => Some(match rdb::module::format_of(value.as_ref()) {
+                format if format.is_own() => Reason::Own(format.name),
                 _ => Reason::Module(rdb::module::kind_of(value.as_ref()).name),
             }),
             Value::Hash(hash) if self.version < FIELD_EXPIRY => {
