@@ -17,8 +17,8 @@
 //! 4. When an open node starts or joins, anonymous changes wait until most nodes are known to be open, or for [`HEARING`] questions.
 //!    Nodes that are down or old never answer, and a cluster without a password has to work with them.
 //! 5. A node is *wary* once it is closed, or gets more closed answers than open ones, and stays so over restarts. While it is open, it
-//!    refuses anonymous changes. That ends when most nodes are known to be open, when an operator opens the node, or when it is alone.
-//!    So an anonymous client must not make it forget other nodes either.
+//!    refuses anonymous changes. That ends when most nodes are known to be open, when an operator opens the node, or when it is alone
+//!    and looks for no cluster. So an anonymous client must not make it forget other nodes either.
 
 use crate::sharing::{Book, Entry, Ledger, Message, USER};
 use crate::{User, DEFAULT};
@@ -123,7 +123,7 @@ impl<N: Ord> Lockdown<N> {
         match (std::mem::replace(&mut self.knows_others, knows_others), knows_others) {
             (false, true) => self.hearing = HEARING,
             (true, false) => {
-                self.is_wary = !self.is_open;
+                self.is_wary = !self.is_open || joins && self.is_wary;
                 self.hearing = if joins { self.hearing } else { 0 };
             }
             _ => {}
@@ -280,7 +280,7 @@ mod tests {
     fn only_a_node_that_is_alone_and_seeks_no_cluster_takes_changes_from_its_start() {
         use Verdict::*;
         for (knows_others, joins, at_once, at_last) in
-            [(false, false, Take, Take), (false, true, Wait, Take), (true, false, Wait, Refuse)]
+            [(false, false, Take, Take), (false, true, Wait, Refuse), (true, false, Wait, Refuse)]
         {
             let mut open = Lockdown::<u8>::new(true, true);
             open.handle_membership(knows_others, joins);
@@ -289,6 +289,14 @@ mod tests {
             (0..HEARING).for_each(|_| open.handle_pause());
             assert_eq!(open.verdict(), at_last);
         }
+    }
+
+    #[test]
+    fn a_node_that_seeks_a_cluster_and_has_never_had_a_password_takes_changes_after_its_hearing() {
+        let mut open = Lockdown::<u8>::new(true, false);
+        open.handle_membership(false, true);
+        (0..HEARING).for_each(|_| open.handle_pause());
+        assert_eq!(open.verdict(), Verdict::Take);
     }
 
     #[test]

@@ -166,7 +166,7 @@ pub fn assemble(
         facts: Arc::clone(&facts),
         cores: core_boxes.clone(),
         bus: bus.as_ref().map(|_| to_bus.clone()),
-        knows_others: bus.as_ref().is_some_and(|bus| bus.knew_others),
+        membership: bus.as_ref().map(|bus| bus.first_membership),
         hub: (to_hub.clone(), hub),
         inbox: admin_box,
         sender: to_admin.clone(),

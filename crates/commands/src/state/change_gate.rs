@@ -14,10 +14,10 @@ pub struct ChangeGate {
 }
 
 impl ChangeGate {
-    /// Puts a verdict in force, and returns whether it is a new one.
-    pub fn set(&self, verdict: Verdict, is_wary: bool) -> bool {
+    /// Puts a verdict in force.
+    pub fn set(&self, verdict: Verdict, is_wary: bool) {
         self.is_wary.store(is_wary, Ordering::Release);
-        self.verdict.swap(verdict as u8, Ordering::AcqRel) != verdict as u8
+        self.verdict.store(verdict as u8, Ordering::Release);
     }
 
     /// Fails if this user may not change users, directives or functions at the moment.

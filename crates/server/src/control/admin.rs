@@ -35,7 +35,7 @@ use super::storage::places::path;
 use crate::core::lines::Lines;
 use crate::encryption::Tls;
 use crate::listening::{Addresses, ClearPorts};
-use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
+use crate::messages::{Inbound, Membership, ToAdmin, ToBus, ToHub};
 use crate::supervision::Supervisor;
 use crate::{listening, start};
 use commands::exec::ControlAction;
@@ -87,8 +87,8 @@ pub struct Parts {
     pub cores: Vec<Sender<Inbound>>,
     /// The mailbox of the cluster's executor, in cluster mode.
     pub bus: Option<Sender<ToBus>>,
-    /// Whether the node knows other nodes of a cluster at its start.
-    pub knows_others: bool,
+    /// The node's place in its cluster at the start, in cluster mode.
+    pub membership: Option<Membership>,
     /// The mailbox of the hub, and what the hub needs at its start.
     pub hub: (Sender<ToHub>, super::hub::Parts),
     /// This executor's mailbox.
@@ -106,7 +106,7 @@ pub struct Parts {
 /// Starts the executor, and on it the hub.
 pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
     // The first verdict has to be in force before a core has clients.
-    let lockdown = lockdown::Guard::load(&parts.config, &parts.facts, parts.knows_others);
+    let lockdown = lockdown::Guard::load(&parts.config, &parts.facts, parts.membership);
     // Writes wake this executor, and with epoll a wake-up costs a fraction of what it costs with io_uring.
     spawn_executor("admin", runtime::Engine::Epoll, move |cx| run(cx, parts, lockdown))
 }
@@ -215,6 +215,9 @@ async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
     );
     let certificate_watch = std::rc::Rc::<certificates::Watch>::default();
     let mut seconds = 0_u64;
+    if let Some(membership) = parts.membership {
+        admin.note_place(&cx, membership).await;
+    }
     while let Some(message) = inbox.recv().await {
         match message {
             ToAdmin::Core { core, message: node::ToAdmin::Request(request) } => {
@@ -268,12 +271,7 @@ async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
                 admin.share_indexes(&cx, indexes::Event::Message(from, text)).await
             }
             ToAdmin::IndexesChanged(error) => admin.share_indexes(&cx, indexes::Event::Ended(error)).await,
-            ToAdmin::Membership(membership) => {
-                admin.note_place_for_lockdown(membership).await;
-                admin.share_indexes(&cx, indexes::Event::Place(membership)).await;
-                admin.note_membership(membership);
-                admin.note_place_for_settings(&cx, membership).await;
-            }
+            ToAdmin::Membership(membership) => admin.note_place(&cx, membership).await,
             ToAdmin::Restored => {
                 admin.is_loading = false;
                 admin.lockdown.iter_mut().for_each(|it| it.state.handle_loaded());
@@ -372,6 +370,14 @@ async fn look_again(cx: Ctx, sender: Sender<ToAdmin>) {
 }
 
 impl Admin {
+    /// Takes the node's place in its cluster. The lockdown comes first, so that a node that has joined shares no anonymous change.
+    async fn note_place(&mut self, cx: &Ctx, membership: Membership) {
+        self.note_place_for_lockdown(membership).await;
+        self.share_indexes(cx, indexes::Event::Place(membership)).await;
+        self.note_membership(membership);
+        self.note_place_for_settings(cx, membership).await;
+    }
+
     /// Tells the log and the service manager that clients are served, if the node has started and loaded its data.
     fn tell_if_ready(&self) {
         let Some(addresses) = self.addresses.as_ref().filter(|_| !self.is_loading) else { return };

@@ -121,8 +121,8 @@ pub struct Parts {
 pub struct Bus {
     /// The routing with which the cores start.
     pub first_routing: Arc<RoutingMap>,
-    /// Whether nodes.conf has named another node.
-    pub knew_others: bool,
+    /// The node's place in its cluster at the start. The admin executor gets a message for each change.
+    pub first_membership: Membership,
     _executor: Executor,
     /// Holds nodes.conf locked while the process runs.
     _lock: FileLock,
@@ -149,16 +149,11 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
         Err(error) => return Err(format!("cannot read {}: {error}", file.display()).into()),
     };
     let later = save_at_start(&mut cluster, &file, &parts)?;
-    let (first_routing, membership) = (cluster.routing_map(), membership_of(&cluster));
-    // The admin executor has to know this before the first request of a client.
-    parts
-        .admin
-        .try_push(ToAdmin::Membership(membership))
-        .map_err(|_| "the admin executor's mailbox is full")?;
+    let (first_routing, first_membership) = (cluster.routing_map(), membership_of(&cluster));
     // Its sets of slots are large, and a build without optimisation copies a task's state many times on the stack.
     let cluster = Box::new(cluster);
     let executor = spawn_executor("bus", parts.engine, move |cx| run(cx, parts, (cluster, later), file))?;
-    Ok(Bus { first_routing, knew_others: membership.knows_others, _executor: executor, _lock: lock })
+    Ok(Bus { first_routing, first_membership, _executor: executor, _lock: lock })
 }
 
 fn membership_of(cluster: &Cluster) -> Membership {
@@ -272,6 +267,7 @@ struct Driver {
 /// Handles events until the process ends.
 async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Output>), file: PathBuf) {
     let Parts { config, facts, cores, admin, mut inbox, sender, hub, lines, tls, listen, .. } = parts;
+    let mut membership = membership_of(&cluster);
     let opener = Opener::new(cx.clone(), sender.clone(), Arc::clone(&tls), Demands::of(&config));
     for address in listen {
         match cx.listen(address, ListenOptions::default()) {
@@ -318,7 +314,6 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         ends_by_ms: None,
         led_us: None,
     };
-    let mut membership = None;
     let mut busy_since_us = mono_us();
     loop {
         if inbox.is_empty() && !driver.requests.has_queued() {
@@ -355,10 +350,10 @@ async fn tick(cx: Ctx, events: Sender<ToBus>) {
 
 impl Driver {
     /// Tells the admin executor this node's place in its cluster, if that is not what it was `told` last.
-    fn tell_membership(&self, told: &mut Option<Membership>) {
+    fn tell_membership(&self, told: &mut Membership) {
         let now = membership_of(&self.cluster);
-        if *told != Some(now) && self.admin.try_push(ToAdmin::Membership(now)).is_ok() {
-            *told = Some(now);
+        if *told != now && self.admin.try_push(ToAdmin::Membership(now)).is_ok() {
+            *told = now;
         }
     }
 

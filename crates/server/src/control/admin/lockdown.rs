@@ -30,27 +30,48 @@ pub struct Guard {
     has_timer: bool,
     /// The configuration of the last lockdown, and how many threads lack it. Their anonymous clients can still send changes.
     closing: (u64, usize),
+    /// Whether the log has been told that the node lacks the password of its cluster.
+    has_warned: bool,
 }
 
 impl Guard {
     /// Returns a guard if the node shares changes. Then its bus is authenticated and encrypted, as hashes of passwords need.
-    pub fn load(config: &Config, facts: &NodeFacts, knows_others: bool) -> Option<Guard> {
+    pub fn load(config: &Config, facts: &NodeFacts, membership: Option<Membership>) -> Option<Guard> {
         (config.acl_cluster() || config.config_cluster()).then(|| {
             let file = beside_nodes_conf(config, b".closed");
             let has_file = !matches!(unless_missing(read_file(&file)), Ok(None));
-            let mut state = Lockdown::new(is_open(config), has_file);
-            state.handle_membership(knows_others, config.cluster_join().next().is_some());
-            facts.change_gate.set(state.verdict(), state.is_wary());
-            Guard {
-                state,
+            let mut guard = Guard {
+                state: Lockdown::new(is_open(config), has_file),
                 file,
                 has_file,
                 has_complained: false,
                 held: Vec::new(),
                 has_timer: false,
                 closing: (0, 0),
-            }
+                has_warned: false,
+            };
+            guard.handle_membership(membership.is_some_and(|it| it.knows_others), config, facts);
+            guard
         })
+    }
+
+    /// Takes whether the node knows other nodes, and puts the verdict in force at once.
+    fn handle_membership(&mut self, knows_others: bool, config: &Config, facts: &NodeFacts) {
+        self.state.handle_membership(knows_others, config.cluster_join().next().is_some());
+        self.enforce(facts);
+    }
+
+    /// Puts the verdict in force, and returns it.
+    fn enforce(&mut self, facts: &NodeFacts) -> Verdict {
+        let lacks_password = self.state.verdict() == Verdict::Refuse;
+        let verdict = if self.closing.1 > 0 { Verdict::Refuse } else { self.state.verdict() };
+        facts.change_gate.set(verdict, self.state.is_wary());
+        if !std::mem::replace(&mut self.has_warned, lacks_password) && lacks_password {
+            tracing::warn!(
+                "This node has no password, and its cluster has or had one. Anybody can use its data, but not change users, directives or functions. Add 'requirepass' or the users to its configuration"
+            );
+        }
+        verdict
     }
 
     /// Notes that the configuration with this number goes to so many threads.
@@ -144,25 +165,14 @@ impl Admin {
     /// Takes what the cluster's executor tells of this node. A node that has joined closes the gate before it shares anything.
     pub(super) async fn note_place_for_lockdown(&mut self, membership: Membership) {
         let Some(guard) = &mut self.lockdown else { return };
-        guard.state.handle_membership(membership.knows_others, self.config.cluster_join().next().is_some());
-        if guard.state.verdict() == Verdict::Wait {
-            self.facts.change_gate.set(Verdict::Wait, guard.state.is_wary());
-        }
+        guard.handle_membership(membership.knows_others, &self.config, &self.facts);
         self.ask_for_password().await;
     }
 
     /// After each event: puts the verdict in force, and runs the requests that have waited for it.
     pub(super) async fn follow_verdict(&mut self, cx: &Ctx, inbox: &Sender<ToAdmin>) {
         let Some(guard) = &mut self.lockdown else { return };
-        let is_closing = guard.closing.1 > 0;
-        let verdict = if is_closing { Verdict::Refuse } else { guard.state.verdict() };
-        let is_new = self.facts.change_gate.set(verdict, guard.state.is_wary());
-        if is_new && verdict == Verdict::Refuse && !is_closing {
-            tracing::warn!(
-                "This node has no password, and its cluster has or had one. Anybody can use its data, but not change users, directives or functions. Add 'requirepass' or the users to its configuration"
-            );
-        }
-        if verdict != Verdict::Wait {
+        if guard.enforce(&self.facts) != Verdict::Wait {
             for request in std::mem::take(&mut guard.held) {
                 self.request(cx, request.core, request).await;
             }
