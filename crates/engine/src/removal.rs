@@ -45,6 +45,11 @@ impl Engine {
         })
     }
 
+    /// Returns whether [`Engine::evict`] may find keys in a slot, once that is not locked.
+    pub fn may_have_victims(&self, slot: Slot, victims: Victims) -> bool {
+        self.keyspace.may_have_victims(slot, victims) && !is_imported(self.facts.routing.as_deref(), slot)
+    }
+
     /// Evicts keys of slots that are not locked, with their documents. The work in indexes counts for the steps of the demand, unless
     /// it `is_urgent`. The call belongs between [`before_removals`](crate::SnapshotWork::before_removals) and `after_removals`.
     pub fn evict(

@@ -123,6 +123,12 @@ impl Engine {
         (self.gates.out_of_memory, self.facts.is_out_of_memory) = (is_out, is_out);
     }
 
+    /// Sets whether commands that need memory wait for eviction.
+    #[inline]
+    pub fn set_awaits_eviction(&mut self, awaits: bool) {
+        self.gates.awaits_eviction = awaits;
+    }
+
     /// Sets how many bytes commands may reserve in this turn, if there is a `maxmemory`.
     #[inline]
     pub fn set_room(&mut self, bytes: Option<u64>) {

@@ -15,8 +15,8 @@ use crate::keyspace::Keyspace;
 use crate::notes::Noted;
 use crate::record::Record;
 use crate::value::LFU_CREDIT;
-use sample::Candidate;
 pub(crate) use sample::Sample;
+use sample::{count_in, Candidate};
 use slot::Slot;
 use std::cmp::Reverse;
 
@@ -146,6 +146,11 @@ fn rank(candidates: &mut Vec<Candidate>, worth: Worth) -> Option<u64> {
 }
 
 impl Keyspace {
+    /// Returns whether a slot may have keys that can go. A hash of which only fields expire counts like a key with an expiry.
+    pub fn may_have_victims(&self, slot: Slot, victims: Victims) -> bool {
+        self.databases.iter().flatten().any(|database| count_in(&database.slots[slot.index()], victims) > 0)
+    }
+
     /// Returns the merit of the best victims, by one sample; 0 if it has none. Only slots that `home` accepts are visited.
     pub fn merit_of_victims(&mut self, victims: Victims, now_ms: u64, home: impl Fn(Slot) -> bool) -> u64 {
         let mut sample = std::mem::take(&mut self.eviction_sample);

@@ -1,6 +1,7 @@
-//! `maxmemory` on many cores, and while they park and wake.
+//! `maxmemory` on many cores, while they park and wake, and while slots are locked.
 
-use crate::harness::Node;
+use crate::harness::{key_of, Node};
+use commands::statistics::WaitReason;
 use node::{Core, Elsewhere};
 
 /// Returns a node into which more was written than fits.
@@ -75,4 +76,94 @@ fn a_core_does_not_evict_for_the_slices_that_it_has_just_sent_away() {
     node.cores[0].set_elsewhere(Elsewhere { used, has_victims: false, merit: 0 });
     node.turn(0, |_| ());
     assert_eq!(keys(&node), kept);
+}
+
+const MEGABYTE: usize = 1 << 20;
+
+/// Returns a full cache of two cores. All keys that may go have the returned hash tag, which belongs to core 0.
+fn cache_in_one_slot() -> (Node, String) {
+    let limit = ["--cluster-enabled", "no", "--maxmemory", "20mb", "--maxmemory-policy", "volatile-lru"];
+    let (mut node, tag) = (Node::started_with(2, None, &limit), format!("{{{}}}", key_of(0, "tag")));
+    node.shares_memory = true;
+    for n in 0..2_600 {
+        let key = format!("{tag}{n}");
+        assert_eq!(node.say(0, &[b"SET", key.as_bytes(), &[b'v'; 8_000], b"EX", b"1000"]), "+OK");
+    }
+    (node, tag)
+}
+
+/// Stores lasting values in turns of core 1 alone, until one gets no OK. Returns how many did, and the last reply.
+fn store_on_core_1(node: &mut Node) -> (usize, String) {
+    let replies = (0..20).map(|n| {
+        let mut request = Vec::new();
+        let key = key_of(1, &format!("lasting:{n}:"));
+        commands::write_command(&mut request, [&b"SET"[..], key.as_bytes(), &vec![b'v'; MEGABYTE]]);
+        node.receive(1, &request);
+        node.turn(1, |_| ());
+        node.text(1)
+    });
+    replies.enumerate().find(|(_, reply)| reply != "+OK\r\n").expect("the node has a limit")
+}
+
+fn used(node: &Node) -> usize {
+    node.cores.iter().map(Core::counted_memory).sum::<i64>() as usize
+}
+
+#[test]
+fn a_core_without_victims_takes_writes_and_then_waits_for_the_core_that_has_them() {
+    let (mut node, _) = cache_in_one_slot();
+    let (stored, reply) = store_on_core_1(&mut node);
+    assert!((4..7).contains(&stored) && reply.is_empty(), "{stored} writes, then {reply:?}");
+    assert_eq!(node.cores[1].take_need_of_others(), 0b01);
+    assert_eq!(node.exchange(3, &format!("EXISTS {}\r\n", key_of(1, "lasting:0:"))), ":1\r\n");
+
+    node.cores[0].take_need_of_others();
+    node.turn(0, |_| ());
+    assert_eq!(node.cores[0].take_need_of_others(), 0b10);
+    node.settle();
+    assert_eq!(node.text(1), "+OK\r\n");
+    // The write that has waited wakes core 0 again.
+    assert_eq!(node.cores[1].take_need_of_others(), 0b01);
+    node.settle();
+    assert!(used(&node) <= 20 * MEGABYTE, "{} bytes", used(&node));
+    assert!(node.cores[1].facts().totals.waits.of(WaitReason::Eviction) > 0);
+}
+
+#[test]
+fn writes_do_not_wait_for_ever_for_a_core_that_evicts_nothing() {
+    let (mut node, _) = cache_in_one_slot();
+    assert_eq!(store_on_core_1(&mut node).1, "");
+    node.pass_ms(2_000);
+    node.tick(1);
+    assert!(node.text(1).starts_with("-OOM"));
+    node.settle();
+    assert_eq!(node.say(1, &[b"SET", key_of(1, "later").as_bytes(), b"v"]), "+OK");
+}
+
+/// At the end of each turn of core 0, the slot is lent, or locked for a command of that core.
+#[test]
+fn a_slot_that_is_always_locked_loses_keys_and_no_write_is_refused() {
+    for runner in [0, 1] {
+        let (mut node, tag) = cache_in_one_slot();
+        let (other, value) = (key_of(1, "other"), [b'v'; 100_000]);
+        let mut clients = [(); 4].map(|()| (node.connect(runner), 0));
+        let mut replies = 0;
+        for n in 0..2_000 {
+            for (client, awaited) in &mut clients {
+                let got = node.text(*client);
+                assert!(!got.contains('-'), "{got}");
+                (*awaited, replies) =
+                    (*awaited - got.matches("*2").count(), replies + got.matches("*2").count());
+                if *awaited == 0 {
+                    let key = format!("{tag}{client}:{n}");
+                    let victim: &[&[u8]] = &[b"SET", key.as_bytes(), &value, b"EX", b"1000"];
+                    node.send(*client, &[&[b"MULTI"], victim, &[b"INCR", other.as_bytes()], &[b"EXEC"]]);
+                    *awaited = 1;
+                }
+            }
+            node.step();
+            assert!(used(&node) < 26 * MEGABYTE, "{} bytes", used(&node));
+        }
+        assert!(replies > 400, "{replies} transactions of core {runner}");
+    }
 }

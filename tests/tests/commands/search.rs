@@ -27,7 +27,8 @@ pub fn book(at: usize) -> Vec<Vec<u8>> {
 }
 
 fn add_books(client: &mut Client, numbers: std::ops::Range<usize>) {
-    assert!(!client.pipeline(&numbers.map(book).collect::<Vec<_>>()).iter().any(Value::is_error));
+    let replies = client.pipeline(&numbers.map(book).collect::<Vec<_>>());
+    assert_eq!(replies.into_iter().find(Value::is_error), None);
 }
 
 pub fn total(client: &mut Client, index: &str, query: &str) -> i64 {

@@ -96,11 +96,42 @@ fn nothing_is_stored_when_no_key_may_go() {
         let refusal = refusal.unwrap_or_else(|| panic!("{policy} on {cores} cores accepts everything"));
         assert_eq!(refusal, Value::Error("OOM command not allowed when used memory > 'maxmemory'.".into()));
         assert!(number(&server, "memory", "used_memory") <= LIMIT + SLACK, "{policy} on {cores} cores");
+        let script = "for _ = 1, 3e6 do end return redis.call('set', KEYS[1], ARGV[1])";
+        let late_write =
+            |number| client.call(&["EVAL", script, "1", &format!("late:{number}"), &"x".repeat(50_000)]);
+        assert!((0..5).map(late_write).any(|reply| reply.is_error()), "{policy} on {cores} cores");
         (0..200).for_each(|number| drop(client.call(&["DEL", &format!("key:{number}")])));
         wait::until_ok("there is room again", PATIENCE, || match client.call(&["SET", "a", "1"]) {
             Value::Error(error) => Err(error),
             _ => Ok(()),
         });
+    }
+}
+
+#[test]
+fn no_write_is_refused_while_commands_across_cores_lock_the_keys_that_may_go() {
+    let others: Vec<String> = (0..6).map(|number| format!("other:{number}")).collect();
+    for policy in ["allkeys-lru", "volatile-adaptive"] {
+        let server = start(3, policy).start();
+        std::thread::scope(|scope| {
+            for writer in 0..4 {
+                let (mut client, others) = (server.client(), &others);
+                scope.spawn(move || {
+                    let script =
+                        "redis.call('setex', KEYS[1], 1000, ARGV[1]) redis.call('del', unpack(KEYS, 2))";
+                    for number in 0..KEYS / 20 {
+                        let (key, value) = (format!("{{cache}}{writer}:{number}"), "x".repeat(10 * VALUE));
+                        let mut command = vec!["EVAL", script, "7", &key];
+                        command.extend(others.iter().chain([&value]).map(String::as_str));
+                        let reply = client.call(&command);
+                        assert!(!reply.is_error(), "{policy}: {reply:?}");
+                    }
+                });
+            }
+        });
+        wait::until(PATIENCE, || (number(&server, "memory", "used_memory") <= LIMIT + SLACK).then_some(()))
+            .expect("keys are evicted");
+        assert!(number(&server, "stats", "evicted_keys") > 0);
     }
 }
 

@@ -26,6 +26,8 @@ pub enum WaitReason {
     Indexes,
     /// Unsent replies fill the buffer budget.
     Buffers,
+    /// The node is above `maxmemory`, and the keys that may go are on other cores or in locked slots.
+    Eviction,
     /// The node loads its data.
     Loading,
     /// With sync commit, the node is about to lead, or does not know who has some slots.
@@ -46,7 +48,7 @@ pub enum WaitReason {
 
 impl WaitReason {
     /// All reasons, with their names in INFO.
-    pub const ALL: [(WaitReason, &'static str); 18] = [
+    pub const ALL: [(WaitReason, &'static str); 19] = [
         (WaitReason::ClientPause, "client_pause"),
         (WaitReason::Failover, "failover"),
         (WaitReason::Lease, "lease"),
@@ -57,6 +59,7 @@ impl WaitReason {
         (WaitReason::ClusterBus, "cluster_bus"),
         (WaitReason::Indexes, "indexes"),
         (WaitReason::Buffers, "buffers"),
+        (WaitReason::Eviction, "eviction"),
         (WaitReason::Loading, "loading"),
         (WaitReason::SyncLeader, "sync_leader"),
         (WaitReason::BusyKey, "busy_key"),

@@ -8,6 +8,7 @@
 //! | `Migration` | writes to the held slots | wait | wait | go on in other slots |
 //! | `ClusterBus` | publishers; scripts if the bus is far behind | wait | wait | go on |
 //! | `Indexes` | writes of documents, or all that need memory | wait | wait | go on |
+//! | `Eviction` | all that need memory | wait | wait | go on |
 //! | `Buffers` | pops and scripts whose replies were long (`overdraft.rs`) | wait | go on | go on |
 //!
 //! Shares of the order and the primary's stream wait for none of these. `Loading` and `SyncLeader` belong to gates that may also refuse
@@ -52,7 +53,7 @@ impl Gates {
         self.held_writes != HeldWrites::NONE || self.pause.until_ms != 0
     }
 
-    /// Whether commands wait for the node's disk, its replicas, its bus, its indexes, a hand-over or the next turn.
+    /// Whether commands wait for the node's disk, its replicas, its bus, its indexes, eviction, a hand-over or the next turn.
     pub fn wait_for_node(&self) -> bool {
         self.held_writes != HeldWrites::NONE
             || self.turn_is_full
@@ -60,6 +61,7 @@ impl Gates {
             || self.sync.lets_wait()
             || self.bus != BusLoad::KeepsUp
             || self.indexes != IndexGate::Open
+            || self.awaits_eviction
     }
 
     /// Returns a bit for each condition that holds, and at whose end the commands at the gates have to ask again.
@@ -72,6 +74,7 @@ impl Gates {
             self.bus == BusLoad::FarBehind,
             self.indexes >= IndexGate::Documents,
             self.indexes == IndexGate::Memory,
+            self.awaits_eviction,
             self.overdrawn >= Overdrawn::Large,
             self.overdrawn == Overdrawn::All,
             matches!(self.loading, Loading::Since(_)),
@@ -114,6 +117,7 @@ impl Engine {
             _ if gates.indexes != IndexGate::Open && self.waits_for_indexes(session, request) => {
                 WaitReason::Indexes
             }
+            _ if gates.awaits_eviction && self.waits_for_memory(session, request) => WaitReason::Eviction,
             _ if gates.overdrawn != Overdrawn::No && self.waits_for_room(session, request) => {
                 WaitReason::Buffers
             }
@@ -155,18 +159,30 @@ impl Engine {
         waits
     }
 
+    /// Whether a command may need memory. A script does not tell.
+    fn may_need_memory(&self, row: &Command, args: Args<'_>) -> bool {
+        row.flags.has(Flags::DENYOOM) || matches!(row.run, Run::Script(_)) && self.may_replicate(row, args)
+    }
+
+    /// Whether a command waits until memory is freed. A transaction does so as a whole.
+    #[cold]
+    fn waits_for_memory(&self, session: &Session, request: &Request<'_>) -> bool {
+        let mut waits = false;
+        request.for_each_command(session, |_, row, args| waits |= self.may_need_memory(row, args));
+        waits && !matches!(request.caller, Caller::Queue)
+    }
+
     /// Whether a command waits while indexes are behind. A transaction does so as a whole.
     #[cold]
     fn waits_for_indexes(&self, session: &Session, request: &Request<'_>) -> bool {
         const OF_DOCUMENTS: Categories = Categories::HASH.or(Categories::JSON).or(Categories::KEYSPACE);
+        if self.gates.indexes == IndexGate::Memory {
+            return self.waits_for_memory(session, request);
+        }
         let mut waits = false;
         request.for_each_command(session, |db, row, args| {
-            let is_script = matches!(row.run, Run::Script(_)) && self.may_replicate(row, args);
-            if !is_script && !row.flags.has(Flags::DENYOOM) {
-                return;
-            }
-            waits |= self.gates.indexes == IndexGate::Memory;
-            if is_script || matches!(row.run, Run::Keys(_)) && row.categories.has(OF_DOCUMENTS) {
+            let is_of_documents = matches!(row.run, Run::Keys(_)) && row.categories.has(OF_DOCUMENTS);
+            if (is_of_documents || matches!(row.run, Run::Script(_))) && self.may_need_memory(row, args) {
                 let _ = row.for_each_key(args, |at| waits |= self.keyspace.observes(db, args.get(at)));
             }
         });

@@ -541,7 +541,10 @@ impl Core {
             // Clients that wait for a key that was touched are served before all others.
             self.wake_waiters();
             self.review_gates();
-            if let Some(ready) = self.locks.next_ready(self.order.admits) {
+            if self.memory.eviction.awaits_slots() && self.locks.poll_release() {
+                // Eviction comes before those who wait for the slots, or it might never find them free.
+                self.look_at_memory();
+            } else if let Some(ready) = self.locks.next_ready(self.order.admits) {
                 match ready {
                     Ready::Waiter(Waiter::Batch(batch)) => self.travel(batch),
                     Ready::Waiter(Waiter::Command(delayed)) => self.run_delayed(delayed, false),

@@ -262,6 +262,7 @@ impl Core {
         if loan.runner != self.id {
             for slot in loan.slots_of(self.id) {
                 self.engine.snapshot_work().note_lending(slot);
+                self.memory.eviction.out_of_reach.handle_lending(slot, &self.engine);
                 lent.push((slot, self.engine.keyspace.detach(slot)));
             }
         }
@@ -421,6 +422,7 @@ impl Core {
         let slots: Vec<Slot> = returned.slots.iter().map(|&(slot, _)| slot).collect();
         for (slot, content) in returned.slots {
             self.engine.keyspace.attach(content);
+            self.memory.eviction.out_of_reach.handle_return(slot);
             self.engine.keyspace.watch_slot(slot, self.waiters.has_slot(slot));
             if self.engine.snapshots.is_open() {
                 let huge = self.engine.snapshot_work().write_after_lending(slot);

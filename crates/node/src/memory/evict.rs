@@ -13,6 +13,7 @@
 //! sum: no core can see them twice, or miss them. A parked core has no victims, and leaves eviction to the others.
 //!
 //! Victims that are rare are searched for in steps. Commands that need memory run meanwhile, until the leeway is used up.
+//! Victims in locked slots are evicted at the moment at which these are released. `reach.rs` says what writes do meanwhile.
 //!
 //! The allocator takes more than the keys need, because blocks of freed values stay between others. If the whole process is
 //! more than a tenth above the limit, keys make room for that, too.
@@ -27,6 +28,7 @@
 //!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 
+use crate::memory::reach::{OutOfReach, Writes};
 use crate::memory::waste::PROCESS_BYTES;
 use crate::waits::locks::Locks;
 use commands::indexing;
@@ -107,15 +109,23 @@ pub(crate) struct Step<'a> {
 
 /// The result of [`Eviction::make_room`].
 pub(crate) struct Room {
-    /// Whether commands that need memory have to be refused.
-    pub is_full: bool,
+    pub writes: Writes,
     /// How many bytes of keys were freed, if the core has tried to evict keys.
     pub freed: Option<i64>,
 }
 
 impl Room {
-    const ACCEPT: Room = Room { is_full: false, freed: None };
-    const REFUSE: Room = Room { is_full: true, freed: None };
+    const ACCEPT: Room = Room { writes: Writes::Run, freed: None };
+    const REFUSE: Room = Room { writes: Writes::AreRefused, freed: None };
+
+    /// Returns the result of a core that cannot look for victims at present: it refuses writes if it has done so before.
+    fn as_before(engine: &Engine) -> Room {
+        if engine.gates().out_of_memory {
+            Room::REFUSE
+        } else {
+            Room::ACCEPT
+        }
+    }
 }
 
 /// Decides when a core evicts keys, and how many.
@@ -144,6 +154,9 @@ pub(crate) struct Eviction {
     is_heard: bool,
     /// Whether eviction goes on in the next turn.
     is_evicting: bool,
+    /// Whether it goes on when a slot is released.
+    awaits_slots: bool,
+    pub out_of_reach: OutOfReach,
     /// Whether other cores have to be woken, so that they evict keys.
     needs_others: bool,
 }
@@ -162,6 +175,11 @@ fn steps(tenacity: u32) -> usize {
 fn share(excess: i64, limit: i64, used: i64, cores: u32) -> i64 {
     let by_bytes = (i128::from(excess) * i128::from(used) / i128::from(limit + excess)) as i64;
     by_bytes.max(excess / i64::from(cores) / LEAST_SHARE)
+}
+
+/// Returns by how many bytes a node may grow while eviction is put off.
+fn leeway(limit: i64) -> i64 {
+    (limit / LEEWAY).max(LEEWAY_BYTES)
 }
 
 /// Returns for how many unused bytes keys have to make room during the next second. `before` is what it was, `resident` is the
@@ -202,6 +220,12 @@ impl Eviction {
     /// Returns whether eviction goes on in the next turn.
     pub fn is_evicting(&self) -> bool {
         self.is_evicting
+    }
+
+    /// Returns whether eviction goes on when a slot is released.
+    #[inline]
+    pub fn awaits_slots(&self) -> bool {
+        self.awaits_slots
     }
 
     /// Returns whether other cores have to be woken, so that they evict keys.
@@ -308,13 +332,14 @@ impl Eviction {
         }
         let excess = step.used + self.unused(step.engine) - limit;
         let of_keys = step.engine.keyspace.used_memory();
-        self.is_evicting = false;
+        (self.is_evicting, self.awaits_slots) = (false, false);
         if self.merit.is_none_or(|(_, then)| of_keys - then > then.abs() / GROWN) {
             self.look_at_victims(&mut step);
         }
         let headroom = headroom(step.engine, excess, limit);
         if excess + headroom <= 0 {
             (self.least_used, self.left_at, self.waits_for) = (None, None, None);
+            self.out_of_reach.handle_relief();
             // Keys that come from here on may be such that can go.
             self.has_no_victims = false;
         }
@@ -334,8 +359,9 @@ impl Eviction {
             {
                 status.set_lacks_victims(true);
             }
-            let tolerated = if self.elsewhere.has_victims { limit / FAR_ABOVE } else { 0 };
-            room.is_full &= excess - room.freed.unwrap_or(0) > tolerated;
+            if excess <= room.freed.unwrap_or(0) {
+                room.writes = Writes::Run;
+            }
         }
         room
     }
@@ -357,28 +383,31 @@ impl Eviction {
         if excess <= limit / keyspace::COPIES_LEEWAY && engine.keyspace.is_filled_by_copies() {
             return Room::ACCEPT;
         }
-        // While a script or a transaction runs, or writes wait, nothing may change.
-        let is_held = engine.gates().hold_writes() || engine.awaits_term();
-        if replication.loading || is_held || engine.has_script() || locks.exclusive() {
+        if replication.loading {
             return Room::ACCEPT;
+        }
+        // While a script or a transaction runs, or writes wait, nothing may change.
+        if engine.gates().hold_writes() || engine.awaits_term() || engine.has_script() || locks.exclusive() {
+            return Room::as_before(engine);
         }
         let (elsewhere, is_far) = (self.elsewhere, excess > limit / FAR_ABOVE);
         let (now_ms, before) = (engine.now().unix_ms(), engine.keyspace.used_memory());
         let of_indexes = engine.facts().indexes.memory() as i64;
         let (merit, overrun) = (self.merit.map(|(merit, _)| merit), self.overrun(used, limit));
+        if overrun <= 0 {
+            self.out_of_reach.handle_relief();
+        }
         if engine.snapshots.may_free_removed() && overrun <= 0 {
             // Flushed keys make room as soon as the snapshot has written them.
             return Room::ACCEPT;
         }
         if self.may_miss_victims && overrun <= 0 {
-            // The best victims may be between two cores, so eviction waits, and the gate stays as it is.
-            return Room { is_full: engine.gates().out_of_memory, freed: None };
+            // The best victims may be between two cores, so eviction waits.
+            return Room::as_before(engine);
         }
         if engine.keyspace.slices() == 0 {
-            if elsewhere.has_victims {
-                self.leave_to_others(used);
-            }
-            return Room { is_full: !elsewhere.has_victims, freed: None };
+            // No write makes a parked core grow, so none waits here.
+            return Room { writes: self.handle_lack_of_victims(used, 0, now_ms), freed: None };
         }
         let bar = self.bar(victims, now_ms);
         let are_worse = merit.is_some_and(|merit| merit < bar) && !self.has_no_victims;
@@ -416,14 +445,31 @@ impl Eviction {
         let freed = own_before - engine.keyspace.own_memory();
         let is_enough = freed + of_indexes - engine.facts().indexes.memory() as i64 >= wanted;
         self.waits_for = (is_enough && wanted < excess).then_some(elsewhere.used);
-        self.has_no_victims = evicted.found_none;
+        let lacks_victims = evicted.found_none || evicted.are_rare && overrun > 0;
+        self.awaits_slots = lacks_victims && self.out_of_reach.are_locked(victims, engine, locks);
+        self.has_no_victims = lacks_victims && !self.awaits_slots;
         self.merit = evicted.merit.map(|merit| (merit, engine.keyspace.used_memory())).or(self.merit);
         self.is_evicting = !is_enough && !evicted.found_none;
-        let is_left_to_others = !is_enough && evicted.found_none && elsewhere.has_victims;
-        self.needs_others |= self.waits_for.is_some() || is_left_to_others;
+        // Beyond the leeway, other cores may sleep while their writes wait.
+        self.needs_others |= self.waits_for.is_some() || freed > 0 && excess > leeway(limit);
         engine.snapshot_work().after_removals();
-        let may_find_more = !(evicted.found_none || evicted.are_rare && overrun > 0);
-        Room { is_full: !(is_enough || may_find_more || is_left_to_others && !is_far), freed: Some(freed) }
+        let writes = match lacks_victims && !is_enough {
+            true => self.handle_lack_of_victims(used - freed, overrun - freed, now_ms),
+            false => Writes::Run,
+        };
+        Room { writes, freed: Some(freed) }
+    }
+
+    /// Leaves eviction to other cores, or puts it off until slots are released. Returns what writes do meanwhile.
+    fn handle_lack_of_victims(&mut self, used: i64, overrun: i64, now_ms: u64) -> Writes {
+        if self.elsewhere.has_victims {
+            self.leave_to_others(used);
+        }
+        match self.elsewhere.has_victims || self.awaits_slots {
+            true if overrun <= 0 => Writes::Run,
+            true => self.out_of_reach.handle_overrun(used, now_ms),
+            false => Writes::AreRefused,
+        }
     }
 
     /// Returns the least merit of keys that this core may evict, in view of the victims of other cores.
@@ -438,7 +484,7 @@ impl Eviction {
     /// Returns by how many bytes the node has outgrown its leeway since it was last within the limit. It uses `used` bytes.
     fn overrun(&mut self, used: i64, limit: i64) -> i64 {
         let least = *self.least_used.insert(self.least_used.map_or(used, |least| least.min(used)));
-        used - least - (limit / LEEWAY).max(LEEWAY_BYTES)
+        used - least - leeway(limit)
     }
 
     /// Has the other cores woken for their better victims, unless they know all of it: cores that wait for a third one

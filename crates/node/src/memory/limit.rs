@@ -3,6 +3,7 @@
 use crate::memory::compress::ValueRoom;
 use crate::memory::evict::{startup_memory, Eviction, Step};
 use crate::memory::indexes::Unfreed;
+use crate::memory::reach::Writes;
 use crate::memory::waste::{bytes_of_further_cores, Waste};
 use crate::outbox::Outbox;
 use crate::pushes::Pushes;
@@ -141,7 +142,7 @@ impl Memory {
         }
     }
 
-    /// Evicts keys if the node is above `maxmemory`. Shuts the gate for commands that need memory if that is not possible,
+    /// Evicts keys if the node is above `maxmemory`. Shuts a gate for commands that need memory if that is not possible,
     /// or if the system has no memory to give.
     pub fn make_room(&mut self, engine: &mut Engine, locks: &Locks, homes: &Homes, pushes: &mut Pushes) {
         engine.keyspace.follow_time();
@@ -151,6 +152,7 @@ impl Memory {
         self.tell_limit(engine);
         if engine.settings().maxmemory == 0
             && !engine.gates().out_of_memory
+            && !engine.gates().awaits_eviction
             && !self.system_is_short
             && !self.eviction.is_evicting()
         {
@@ -170,7 +172,8 @@ impl Memory {
         if vacated > 0 {
             self.waste.handle_vacated(vacated, self.used_by_node(engine), self.active_cores, engine);
         }
-        engine.set_out_of_memory(self.system_is_short || room.is_full);
+        engine.set_out_of_memory(self.system_is_short || room.writes == Writes::AreRefused);
+        engine.set_awaits_eviction(room.writes == Writes::Wait);
     }
 
     /// Tells the commands and the buffer budget what the keys leave of the limit.

@@ -4,6 +4,7 @@ mod compress;
 pub(crate) mod evict;
 mod indexes;
 mod limit;
+mod reach;
 mod waste;
 
 pub(crate) use compress::compress_some;

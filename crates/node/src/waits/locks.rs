@@ -61,6 +61,8 @@ pub struct Locks {
     missing: HashMap<u64, usize>,
     /// Commands of shares whose keys are not busy any more.
     freed: VecDeque<Delayed>,
+    /// Whether slots were released since [`Locks::poll_release`].
+    has_released: bool,
     gate: Gate,
 }
 
@@ -164,6 +166,11 @@ impl Locks {
         !self.held.is_empty() && self.held.contains_key(&slot)
     }
 
+    /// Returns the slots that somebody holds.
+    pub fn held_slots(&self) -> impl Iterator<Item = Slot> + '_ {
+        self.held.keys().copied()
+    }
+
     /// Whether any slot is held or waited for.
     pub fn has_taken_slots(&self) -> bool {
         !self.held.is_empty() || self.released.iter().any(|(_, queue)| !queue.is_empty())
@@ -171,7 +178,7 @@ impl Locks {
 
     /// Returns the slots that are held or waited for.
     pub fn taken_slots(&self) -> impl Iterator<Item = Slot> + '_ {
-        self.held.keys().copied().chain(self.released.iter().map(|(slot, _)| *slot))
+        self.held_slots().chain(self.released.iter().map(|(slot, _)| *slot))
     }
 
     /// Whether a slot is held, or was released and is still waited for.
@@ -280,12 +287,18 @@ impl Locks {
 
     /// Releases these slots.
     pub fn release(&mut self, slots: impl Iterator<Item = Slot>) {
+        self.has_released = true;
         for slot in slots {
             let queue = self.held.remove(&slot).expect("only the holder releases, once");
             if !queue.is_empty() {
                 self.released.push_back((slot, queue));
             }
         }
+    }
+
+    /// Returns whether slots were released since the last call.
+    pub fn poll_release(&mut self) -> bool {
+        std::mem::take(&mut self.has_released)
     }
 
     /// Takes a batch out of the queues of released slots. While a script has the core, no taker gets a slot: the script may be

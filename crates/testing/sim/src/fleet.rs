@@ -252,6 +252,13 @@ pub fn run_cache(seed: u64) -> Result<Summary, Failure> {
     fleet.run_scenario(Fleet::serve_as_cache)
 }
 
+/// Fills a standalone node whose victims are in a locked slot, and checks that it refuses no write.
+pub fn run_locked_cache(seed: u64) -> Result<Summary, Failure> {
+    let mut fleet = Fleet::new(seed, false);
+    fleet.settings.appendfsync.get_or_insert("everysec");
+    fleet.run_scenario(Fleet::evict_from_locked_slot)
+}
+
 /// Changes the documents of a standalone node in many ways, and compares its queries with a scan of the keys.
 pub fn run_search(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::new(seed, false);

@@ -139,6 +139,11 @@ fn a_full_cache_keeps_the_keys_in_use() {
 }
 
 #[test]
+fn a_full_cache_evicts_from_a_locked_slot() {
+    run_all(0..12, fleet::run_locked_cache);
+}
+
+#[test]
 fn no_core_sleeps_on_a_message_a_reply_or_a_push() {
     run_all(0..40, fleet::run_light_load);
 }

@@ -2,6 +2,8 @@
 //!
 //! Some keys are read all the time, while a scan writes several times as much as fits. Those in use have to stay, the memory has
 //! to keep its limit, and the AOF has to lose the same keys.
+//!
+//! In a second load, all keys that may go are in one slot, which transactions across cores keep locked. No write may be refused.
 
 use super::connection::Connection;
 use super::Fleet;
@@ -14,6 +16,10 @@ const ROOM: usize = 1_000;
 const HOT: usize = 100;
 const ROUNDS: usize = 200;
 const SCANNED_A_ROUND: usize = 20;
+/// The second load: a round writes more than the leeway of eviction.
+const LARGE_VALUE: usize = 700_000;
+const LARGE_ROOM: usize = 24;
+const WRITERS: usize = 8;
 
 impl Fleet {
     /// Runs the load, and checks the node.
@@ -43,6 +49,42 @@ impl Fleet {
             _ if misses > HOT + HOT / 5 => return Err(format!("{HOT} hot keys were missed {misses} times")),
             _ => {}
         }
+        self.compare_with_restart()
+    }
+
+    /// Runs the second load, and checks the node.
+    pub(super) fn evict_from_locked_slot(&mut self) -> Result<(), String> {
+        self.start(0);
+        let limit = self.used_memory()? + LARGE_ROOM * LARGE_VALUE;
+        let policy = ["allkeys-lru", "volatile-adaptive", "volatile-random"][self.random(3) as usize];
+        self.expect_ok(0, &["CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", &limit.to_string()])?;
+        let open = |_| Connection::open(&self.world, None, self.hosts[0].address()).ok_or("no connection");
+        let mut clients = (0..WRITERS).map(open).collect::<Result<Vec<_>, _>>()?;
+        let value = "x".repeat(LARGE_VALUE);
+        for round in 0..3 * LARGE_ROOM / WRITERS {
+            for (number, client) in clients.iter_mut().enumerate() {
+                client.send(&["MULTI"]);
+                client.send(&["SET", &format!("{{tag}}{round}:{number}"), &value, "EX", "1000"]);
+                client.send(&["INCR", &format!("counter:{}", self.random(8))]);
+                client.send(&["EXEC"]);
+            }
+            for client in &mut clients {
+                for _ in 0..4 {
+                    if let Answer::Error(error) = self.await_answer(client, 0, &["EXEC"])? {
+                        return Err(format!("with {policy}, round {round} gets {error}"));
+                    }
+                }
+            }
+        }
+        self.pass(1_000_000)?;
+        match self.used_memory()? {
+            used if used > limit + limit / 16 => Err(format!("it uses {used} bytes of {limit}")),
+            _ => self.compare_with_restart(),
+        }
+    }
+
+    /// Checks that the AOF has the keys of the node.
+    fn compare_with_restart(&mut self) -> Result<(), String> {
         let before = self.ask(0, &["DEBUG", "DIGEST"])?;
         self.end_process(0, Crash::Killed);
         self.start(0);

@@ -1,0 +1,82 @@
+//! What a core does with writes while the keys that may go are out of its reach: on other cores, or in locked slots.
+//!
+//! 1. Writes run, until the node has outgrown the leeway of eviction.
+//! 2. Then they wait for eviction.
+//! 3. They are refused only if the node's memory does not shrink for a while, as when a long script keeps the core of the victims.
+
+use crate::waits::locks::Locks;
+use engine::Engine;
+use keyspace::Victims;
+use slot::{Slot, SlotSet};
+
+/// Rule 3: for so long writes wait without any progress, milliseconds.
+const PATIENCE_MS: u64 = 2_000;
+
+/// What happens to commands that need memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Writes {
+    Run,
+    Wait,
+    AreRefused,
+}
+
+/// What a core knows of the victims that it cannot evict at present.
+#[derive(Debug, Default)]
+pub(crate) struct OutOfReach {
+    /// The slots that had victims when this core lent them.
+    lent: Box<SlotSet>,
+    /// The fewest bytes that the node has used while writes wait, and since when, in unix ms.
+    least: Option<(i64, u64)>,
+}
+
+impl OutOfReach {
+    /// Notes that a slot is about to leave for another core.
+    #[inline]
+    pub fn handle_lending(&mut self, slot: Slot, engine: &Engine) {
+        if engine.settings().victims.is_some_and(|victims| engine.may_have_victims(slot, victims)) {
+            self.lent.insert(slot);
+        }
+    }
+
+    /// Notes that a lent slot is back.
+    #[inline]
+    pub fn handle_return(&mut self, slot: Slot) {
+        self.lent.remove(slot);
+    }
+
+    /// Returns whether some locked slot of this core may have victims.
+    pub fn are_locked(&self, victims: Victims, engine: &Engine, locks: &Locks) -> bool {
+        locks.held_slots().any(|slot| self.lent.contains(slot) || engine.may_have_victims(slot, victims))
+    }
+
+    /// Rules 2 and 3: returns what happens to writes while the node, which uses `used` bytes, has outgrown the leeway.
+    pub fn handle_overrun(&mut self, used: i64, now_ms: u64) -> Writes {
+        let (_, since_ms) =
+            *self.least.insert(self.least.filter(|(least, _)| *least <= used).unwrap_or((used, now_ms)));
+        if now_ms.abs_diff(since_ms) < PATIENCE_MS {
+            Writes::Wait
+        } else {
+            Writes::AreRefused
+        }
+    }
+
+    /// Notes that the node is within the leeway.
+    pub fn handle_relief(&mut self) {
+        self.least = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn writes_wait_as_long_as_memory_shrinks() {
+        let mut reach = OutOfReach::default();
+        let waits = [(90, 0), (80, 1_900), (85, 3_800), (80, 3_900), (79, 9_000)]
+            .map(|(used, now_ms)| reach.handle_overrun(used, now_ms) == Writes::Wait);
+        assert_eq!(waits, [true, true, true, false, true]);
+        reach.handle_relief();
+        assert_eq!(reach.handle_overrun(90, 20_000), Writes::Wait);
+    }
+}
