@@ -347,7 +347,7 @@ pub enum LinkEvent {
 }
 
 /// Whether a node is a part of a cluster yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
     /// Whether it knows another node, or is meeting one.
     pub knows_others: bool,

@@ -50,14 +50,15 @@ impl Guard {
                 closing: (0, 0),
                 has_warned: false,
             };
-            guard.handle_membership(membership.is_some_and(|it| it.knows_others), config, facts);
+            guard.handle_membership(membership.unwrap_or_default(), config, facts);
             guard
         })
     }
 
-    /// Takes whether the node knows other nodes, and puts the verdict in force at once.
-    fn handle_membership(&mut self, knows_others: bool, config: &Config, facts: &NodeFacts) {
-        self.state.handle_membership(knows_others, config.cluster_join().next().is_some());
+    /// Takes the node's place in its cluster, and puts the verdict in force at once.
+    fn handle_membership(&mut self, membership: Membership, config: &Config, facts: &NodeFacts) {
+        let joins = membership.is_alone() && config.cluster_join().next().is_some();
+        self.state.handle_membership(membership.knows_others, joins);
         self.enforce(facts);
     }
 
@@ -165,7 +166,7 @@ impl Admin {
     /// Takes what the cluster's executor tells of this node. A node that has joined closes the gate before it shares anything.
     pub(super) async fn note_place_for_lockdown(&mut self, membership: Membership) {
         let Some(guard) = &mut self.lockdown else { return };
-        guard.handle_membership(membership.knows_others, &self.config, &self.facts);
+        guard.handle_membership(membership, &self.config, &self.facts);
         self.ask_for_password().await;
     }
 
