@@ -109,6 +109,21 @@ fn nothing_is_stored_when_no_key_may_go() {
 }
 
 #[test]
+fn a_paused_write_on_a_full_node_gets_the_answer_of_the_time_after_the_pause() {
+    for (policy, is_refused) in [("allkeys-lru", false), ("volatile-random", true)] {
+        let server = Setup::subject(2).start();
+        let (mut client, value) = (server.client(), "x".repeat(1 << 20));
+        (0..8).for_each(|number| client.call(&["SET", &number.to_string(), &value]).ok());
+        client.call(&["CONFIG", "SET", "maxmemory-policy", "volatile-lru", "maxmemory", "4mb"]).ok();
+        wait::until(PATIENCE, || client.call(&["SET", "a", "1"]).is_error().then_some(()))
+            .expect("it is full");
+        client.call(&["CLIENT", "PAUSE", "300", "WRITE"]).ok();
+        client.call(&["CONFIG", "SET", "maxmemory-policy", policy]).ok();
+        assert_eq!(client.call(&["SET", "a", "1"]).is_error(), is_refused, "{policy}");
+    }
+}
+
+#[test]
 fn no_write_is_refused_while_commands_across_cores_lock_the_keys_that_may_go() {
     let others: Vec<String> = (0..6).map(|number| format!("other:{number}")).collect();
     for policy in ["allkeys-lru", "volatile-adaptive"] {

@@ -19,6 +19,8 @@ pub struct Fullness {
     above_since_ms: AtomicU64,
     /// For how long it was above `maxmemory` before that.
     above_ms: AtomicU64,
+    /// When a core has last evicted keys while eviction was behind, in unix milliseconds.
+    late_eviction_ms: AtomicU64,
     /// Bytes that wait to be sent to other nodes of the cluster.
     link_buffers: AtomicU64,
     /// How many links the cluster bus has.
@@ -62,6 +64,16 @@ impl Fullness {
             since_ms => now_ms.saturating_sub(since_ms),
         };
         (self.above_ms.load(Relaxed) + current, current)
+    }
+
+    /// Notes that a core has evicted keys while eviction is so far behind that writes may wait for it.
+    pub fn note_late_eviction(&self, now_ms: u64) {
+        self.late_eviction_ms.store(now_ms, Relaxed);
+    }
+
+    /// Returns the time of the last [`Fullness::note_late_eviction`].
+    pub fn late_eviction_ms(&self) -> u64 {
+        self.late_eviction_ms.load(Relaxed)
     }
 
     /// Sets how many links the cluster bus has, and how many bytes wait to be sent to other nodes.

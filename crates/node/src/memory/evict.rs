@@ -126,6 +126,12 @@ impl Room {
             Room::ACCEPT
         }
     }
+
+    /// Returns the result while all writes are held. If they have not run before, they wait until the core has looked for victims again.
+    fn after_hold(engine: &Engine) -> Room {
+        let have_run = !engine.gates().out_of_memory && !engine.gates().awaits_eviction;
+        Room { writes: if have_run { Writes::Run } else { Writes::Wait }, freed: None }
+    }
 }
 
 /// Decides when a core evicts keys, and how many.
@@ -386,9 +392,14 @@ impl Eviction {
         if replication.loading {
             return Room::ACCEPT;
         }
-        // While a script or a transaction runs, or writes wait, nothing may change.
-        if engine.gates().hold_writes() || engine.awaits_term() || engine.has_script() || locks.exclusive() {
+        // While a script or a transaction runs, or writes are held, nothing may change.
+        if engine.has_script() || locks.exclusive() {
             return Room::as_before(engine);
+        }
+        if engine.gates().hold_writes() || engine.awaits_term() {
+            // The policy may have changed, and the other cores must not refuse writes before this one has looked again.
+            self.has_no_victims &= victims.only_volatile;
+            return Room::after_hold(engine);
         }
         let (elsewhere, is_far) = (self.elsewhere, excess > limit / FAR_ABOVE);
         let (now_ms, before) = (engine.now().unix_ms(), engine.keyspace.used_memory());
@@ -407,7 +418,7 @@ impl Eviction {
         }
         if engine.keyspace.slices() == 0 {
             // No write makes a parked core grow, so none waits here.
-            return Room { writes: self.handle_lack_of_victims(used, 0, now_ms), freed: None };
+            return Room { writes: self.handle_lack_of_victims(used, 0, engine), freed: None };
         }
         let bar = self.bar(victims, now_ms);
         let are_worse = merit.is_some_and(|merit| merit < bar) && !self.has_no_victims;
@@ -450,24 +461,30 @@ impl Eviction {
         self.has_no_victims = lacks_victims && !self.awaits_slots;
         self.merit = evicted.merit.map(|merit| (merit, engine.keyspace.used_memory())).or(self.merit);
         self.is_evicting = !is_enough && !evicted.found_none;
-        // Beyond the leeway, other cores may sleep while their writes wait.
-        self.needs_others |= self.waits_for.is_some() || freed > 0 && excess > leeway(limit);
+        self.needs_others |= self.waits_for.is_some();
+        if evicted.keys > 0 && excess > leeway(limit) {
+            // Other cores may sleep while their writes wait.
+            engine.facts().node.fullness.note_late_eviction(now_ms);
+            self.wake_others();
+        }
         engine.snapshot_work().after_removals();
         let writes = match lacks_victims && !is_enough {
-            true => self.handle_lack_of_victims(used - freed, overrun - freed, now_ms),
+            true => self.handle_lack_of_victims(used - freed, overrun - freed, engine),
             false => Writes::Run,
         };
         Room { writes, freed: Some(freed) }
     }
 
     /// Leaves eviction to other cores, or puts it off until slots are released. Returns what writes do meanwhile.
-    fn handle_lack_of_victims(&mut self, used: i64, overrun: i64, now_ms: u64) -> Writes {
+    fn handle_lack_of_victims(&mut self, used: i64, overrun: i64, engine: &Engine) -> Writes {
         if self.elsewhere.has_victims {
             self.leave_to_others(used);
         }
         match self.elsewhere.has_victims || self.awaits_slots {
             true if overrun <= 0 => Writes::Run,
-            true => self.out_of_reach.handle_overrun(used, now_ms),
+            true => self
+                .out_of_reach
+                .handle_overrun(engine.facts().node.fullness.late_eviction_ms(), engine.now().unix_ms()),
             false => Writes::AreRefused,
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! 1. Writes run, until the node has outgrown the leeway of eviction.
 //! 2. Then they wait for eviction.
-//! 3. They are refused only if the node's memory does not shrink for a while, as when a long script keeps the core of the victims.
+//! 3. They are refused only if no key is evicted for a while, as when a long script keeps the core of the victims.
 
 use crate::waits::locks::Locks;
 use engine::Engine;
@@ -25,8 +25,8 @@ pub(crate) enum Writes {
 pub(crate) struct OutOfReach {
     /// The slots that had victims when this core lent them.
     lent: Box<SlotSet>,
-    /// The fewest bytes that the node has used while writes wait, and since when, in unix ms.
-    least: Option<(i64, u64)>,
+    /// Since when the node has outgrown the leeway, in unix ms.
+    overrun_ms: Option<u64>,
 }
 
 impl OutOfReach {
@@ -49,10 +49,9 @@ impl OutOfReach {
         locks.held_slots().any(|slot| self.lent.contains(slot) || engine.may_have_victims(slot, victims))
     }
 
-    /// Rules 2 and 3: returns what happens to writes while the node, which uses `used` bytes, has outgrown the leeway.
-    pub fn handle_overrun(&mut self, used: i64, now_ms: u64) -> Writes {
-        let (_, since_ms) =
-            *self.least.insert(self.least.filter(|(least, _)| *least <= used).unwrap_or((used, now_ms)));
+    /// Rules 2 and 3: returns what happens to writes while the node has outgrown the leeway. Some core has evicted keys at `evicted_ms`.
+    pub fn handle_overrun(&mut self, evicted_ms: u64, now_ms: u64) -> Writes {
+        let since_ms = evicted_ms.max(*self.overrun_ms.get_or_insert(now_ms));
         if now_ms.abs_diff(since_ms) < PATIENCE_MS {
             Writes::Wait
         } else {
@@ -62,7 +61,7 @@ impl OutOfReach {
 
     /// Notes that the node is within the leeway.
     pub fn handle_relief(&mut self) {
-        self.least = None;
+        self.overrun_ms = None;
     }
 }
 
@@ -71,12 +70,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn writes_wait_as_long_as_memory_shrinks() {
+    fn writes_wait_as_long_as_keys_are_evicted() {
         let mut reach = OutOfReach::default();
-        let waits = [(90, 0), (80, 1_900), (85, 3_800), (80, 3_900), (79, 9_000)]
-            .map(|(used, now_ms)| reach.handle_overrun(used, now_ms) == Writes::Wait);
+        let waits = [(0, 5_000), (0, 6_900), (6_950, 8_900), (6_950, 9_000), (9_500, 9_500)]
+            .map(|(evicted_ms, now_ms)| reach.handle_overrun(evicted_ms, now_ms) == Writes::Wait);
         assert_eq!(waits, [true, true, true, false, true]);
         reach.handle_relief();
-        assert_eq!(reach.handle_overrun(90, 20_000), Writes::Wait);
+        assert_eq!(reach.handle_overrun(9_500, 20_000), Writes::Wait);
     }
 }
