@@ -167,3 +167,30 @@ fn a_slot_that_is_always_locked_loses_keys_and_no_write_is_refused() {
         assert!(replies > 400, "{replies} transactions of core {runner}");
     }
 }
+
+#[test]
+fn no_write_is_refused_while_the_victims_move_to_a_core_that_wakes() {
+    let limit = ["--cluster-enabled", "no", "--maxmemory", "6mb", "--maxmemory-policy", "allkeys-lru"];
+    let (mut node, tag) = (Node::started_with(2, None, &limit), format!("{{{}}}", key_of(1, "tag")));
+    node.shares_memory = true;
+    node.turn(0, |core| core.set_wanted_cores(1));
+    node.settle();
+    for n in 0..800 {
+        assert_eq!(node.say(0, &[b"SET", format!("{tag}{n}").as_bytes(), &[b'v'; 8_000]]), "+OK");
+    }
+    node.turn(0, |core| core.set_wanted_cores(2));
+    while node.cores[0].keys() > 0 {
+        assert!(node.step(), "the slice leaves");
+    }
+    // The other core has not told of its victims yet, while the node outgrows the leeway.
+    node.shares_memory = false;
+    for more in [1, 6] {
+        let used = node.cores[1].counted_memory() + more * MEGABYTE as i64;
+        node.cores[0].set_elsewhere(Elsewhere { used, has_victims: false, merit: 0 });
+        node.turn(0, |_| ());
+    }
+    assert_eq!(node.exchange(0, &format!("SET {} v\r\n", key_of(0, "small"))), "");
+    node.shares_memory = true;
+    node.settle();
+    assert_eq!(node.text(0), "+OK\r\n");
+}

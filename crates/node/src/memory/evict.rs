@@ -412,11 +412,12 @@ impl Eviction {
             // Flushed keys make room as soon as the snapshot has written them.
             return Room::ACCEPT;
         }
-        if self.may_miss_victims && overrun <= 0 {
+        let is_parked = engine.keyspace.slices() == 0;
+        if self.may_miss_victims && (overrun <= 0 || is_parked) {
             // The best victims may be between two cores, so eviction waits.
             return Room::as_before(engine);
         }
-        if engine.keyspace.slices() == 0 {
+        if is_parked {
             // No write makes a parked core grow, so none waits here.
             return Room { writes: self.handle_lack_of_victims(used, 0, engine), freed: None };
         }
@@ -475,12 +476,12 @@ impl Eviction {
         Room { writes, freed: Some(freed) }
     }
 
-    /// Leaves eviction to other cores, or puts it off until slots are released. Returns what writes do meanwhile.
+    /// Leaves eviction to other cores, or puts it off until slots are released or slices have arrived. Returns what writes do meanwhile.
     fn handle_lack_of_victims(&mut self, used: i64, overrun: i64, engine: &Engine) -> Writes {
         if self.elsewhere.has_victims {
             self.leave_to_others(used);
         }
-        match self.elsewhere.has_victims || self.awaits_slots {
+        match self.elsewhere.has_victims || self.awaits_slots || self.may_miss_victims {
             true if overrun <= 0 => Writes::Run,
             true => self
                 .out_of_reach

@@ -1,4 +1,4 @@
-//! What a core does with writes while the keys that may go are out of its reach: on other cores, or in locked slots.
+//! What a core does with writes while the keys that may go are out of its reach: on other cores, on their way to one, or in locked slots.
 //!
 //! 1. Writes run, until the node has outgrown the leeway of eviction.
 //! 2. Then they wait for eviction.
