@@ -194,3 +194,25 @@ fn no_write_is_refused_while_the_victims_move_to_a_core_that_wakes() {
     node.settle();
     assert_eq!(node.text(0), "+OK\r\n");
 }
+
+#[test]
+fn no_write_waits_for_bytes_that_another_core_does_not_take_for_too_many() {
+    let (mut node, _) = cache_in_one_slot();
+    node.shares_memory = false;
+    let tell_of = |node: &mut Node, used: usize| {
+        node.cores[1].set_elsewhere(Elsewhere { used: used as i64, has_victims: true, merit: 0 });
+        node.turn(1, |_| ());
+    };
+    // Core 1 has seen the node a little above a lower limit, and then at the present one.
+    let with_limit = |limit: &str| {
+        let mut config = config::Config::default();
+        let directives = [("maxmemory", limit), ("maxmemory-policy", "volatile-lru")];
+        config.set(&directives, config::SetContext::default()).expect("good values");
+        std::sync::Arc::new(config)
+    };
+    tell_of(&mut node, 11 * MEGABYTE);
+    node.configure(1, &with_limit("10mb"));
+    tell_of(&mut node, 20 * MEGABYTE + 1_000);
+    node.configure(1, &with_limit("20mb"));
+    assert_eq!(node.exchange(1, &format!("SET {} v\r\n", key_of(1, "small"))), "+OK\r\n");
+}

@@ -405,7 +405,9 @@ impl Eviction {
         let (now_ms, before) = (engine.now().unix_ms(), engine.keyspace.used_memory());
         let of_indexes = engine.facts().indexes.memory() as i64;
         let (merit, overrun) = (self.merit.map(|(merit, _)| merit), self.overrun(used, limit));
-        if overrun <= 0 {
+        // Writes wait only for bytes that every core takes for too many. The cores may differ about those that nobody uses.
+        let behind = overrun.min(used - limit - leeway(limit));
+        if behind <= 0 {
             self.out_of_reach.handle_relief();
         }
         if engine.snapshots.may_free_removed() && overrun <= 0 {
@@ -470,19 +472,20 @@ impl Eviction {
         }
         engine.snapshot_work().after_removals();
         let writes = match lacks_victims && !is_enough {
-            true => self.handle_lack_of_victims(used - freed, overrun - freed, engine),
+            true => self.handle_lack_of_victims(used - freed, behind - freed, engine),
             false => Writes::Run,
         };
         Room { writes, freed: Some(freed) }
     }
 
-    /// Leaves eviction to other cores, or puts it off until slots are released or slices have arrived. Returns what writes do meanwhile.
-    fn handle_lack_of_victims(&mut self, used: i64, overrun: i64, engine: &Engine) -> Writes {
+    /// Leaves eviction to other cores, or puts it off until slots are released or slices have arrived. Returns what writes do meanwhile, if
+    /// the node is so many bytes `behind` the end of the leeway.
+    fn handle_lack_of_victims(&mut self, used: i64, behind: i64, engine: &Engine) -> Writes {
         if self.elsewhere.has_victims {
             self.leave_to_others(used);
         }
         match self.elsewhere.has_victims || self.awaits_slots || self.may_miss_victims {
-            true if overrun <= 0 => Writes::Run,
+            true if behind <= 0 => Writes::Run,
             true => self
                 .out_of_reach
                 .handle_overrun(engine.facts().node.fullness.late_eviction_ms(), engine.now().unix_ms()),
