@@ -60,16 +60,17 @@ impl Fleet {
         self.expect_ok(0, &["CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", &limit.to_string()])?;
         let open = |_| Connection::open(&self.world, None, self.hosts[0].address()).ok_or("no connection");
         let mut clients = (0..WRITERS).map(open).collect::<Result<Vec<_>, _>>()?;
-        let value = "x".repeat(LARGE_VALUE);
         for round in 0..3 * LARGE_ROOM / WRITERS {
             for (number, client) in clients.iter_mut().enumerate() {
+                let key = format!("{{tag}}{round}:{number}");
                 client.send(&["MULTI"]);
-                client.send(&["SET", &format!("{{tag}}{round}:{number}"), &value, "EX", "1000"]);
+                client.send(&["SETRANGE", &key, &LARGE_VALUE.to_string(), "x"]);
+                client.send(&["EXPIRE", &key, "1000"]);
                 client.send(&["INCR", &format!("counter:{}", self.random(8))]);
                 client.send(&["EXEC"]);
             }
             for client in &mut clients {
-                for _ in 0..4 {
+                for _ in 0..5 {
                     if let Answer::Error(error) = self.await_answer(client, 0, &["EXEC"])? {
                         return Err(format!("with {policy}, round {round} gets {error}"));
                     }
