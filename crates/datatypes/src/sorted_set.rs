@@ -234,6 +234,11 @@ impl SortedSet {
         self.put(member, by, true, conditions, limits)
     }
 
+    /// Adds a member that a snapshot or a payload lists. Releases up to 0.9 could write a member twice: it gets the higher score.
+    pub fn add_stored(&mut self, member: &[u8], score: f64, limits: &Limits) -> Result<(), NotANumber> {
+        self.add(member, score, Conditions { only_greater: true, ..Conditions::default() }, limits).map(drop)
+    }
+
     fn put(
         &mut self,
         member: &[u8],

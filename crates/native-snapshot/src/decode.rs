@@ -16,7 +16,7 @@ use datatypes::hash::{Hash, SetExpiry, LATEST_EXPIRY};
 use datatypes::list::{List, Quicklist};
 use datatypes::listpack::Listpack;
 use datatypes::set::Set;
-use datatypes::sorted_set::{Added, Conditions, SortedSet};
+use datatypes::sorted_set::SortedSet;
 use datatypes::stored::Nodes;
 use rdb::read::Reader;
 use rdb::{kind, write, Corrupt as WrongValue, Limits, Value};
@@ -145,11 +145,8 @@ impl Decoder {
             }
             Decoder::SortedSet { set, left } => {
                 let (member, score) = (input.text()?, f64::from_bits(input.number()?));
-                match set.add(member, score, Conditions::default(), &limits.sorted_set) {
-                    Ok(Added::New(_)) => *left -= 1,
-                    Ok(_) => return Err(WrongValue::Duplicate.into()),
-                    Err(_) => return Err(WrongValue::Score.into()),
-                }
+                set.add_stored(member, score, &limits.sorted_set).map_err(|_| WrongValue::Score)?;
+                *left -= 1;
             }
             Decoder::Hash { hash, left, expires } => {
                 let (field, value) = (input.text()?, input.text()?);

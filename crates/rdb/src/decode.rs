@@ -40,7 +40,7 @@ use datatypes::intset::Intset;
 use datatypes::list::{End, List, Quicklist};
 use datatypes::listpack::{self, Item};
 use datatypes::set::Set;
-use datatypes::sorted_set::{Added, Conditions, SortedSet};
+use datatypes::sorted_set::SortedSet;
 use datatypes::stored::Nodes;
 use std::borrow::Cow;
 
@@ -144,17 +144,11 @@ impl Decoder {
                     kind::SORTED_SET => input.binary_double()?,
                     _ => input.text_double()?,
                 };
-                if score.is_nan() {
-                    return Err(Corrupt::Score);
-                }
                 if score == 0.0 && score.is_sign_negative() {
                     // A listpack would drop the sign.
                     set.make_large(&limits.sorted_set);
                 }
-                match set.add(&member, score, Conditions::default(), &limits.sorted_set) {
-                    Ok(Added::New(_)) => (),
-                    _ => return Err(Corrupt::Duplicate),
-                }
+                set.add_stored(&member, score, &limits.sorted_set).map_err(|_| Corrupt::Score)?;
                 *left -= 1;
             }
             State::Hash(hash) => return Ok(hash.advance(input, limits)?.map(Value::Hash)),

@@ -198,7 +198,6 @@ fn what_cannot_be_is_refused() {
     assert_eq!(refused("02 02 0161 0161"), Corrupt::Duplicate);
     assert_eq!(refused("02 02 c001 0131"), Corrupt::Duplicate);
     assert_eq!(refused("04 02 0161 0162 0161 0163"), Corrupt::Duplicate);
-    assert_eq!(refused("05 02 0161 0000000000000000 0161 000000000000f03f"), Corrupt::Duplicate);
     assert_eq!(refused("14 0c 0c000000 0200 0101 813102 ff"), Corrupt::Duplicate);
     assert_eq!(refused("10 0f 0f000000 0400 0101 0201 0101 0301 ff"), Corrupt::Duplicate);
     assert_eq!(refused("09 0b 02 01 66 01 00 76 01 66 00 00 ff"), Corrupt::Duplicate);

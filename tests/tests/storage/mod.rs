@@ -6,6 +6,7 @@ mod beside_scripts;
 mod check;
 mod cli_backups;
 mod disks;
+mod disordered_set;
 mod expiring_sources;
 mod moments;
 mod persistence;

@@ -386,6 +386,20 @@ fn a_tree_of_elements_as_large_as_leaves_keeps_its_rules() {
 }
 
 #[test]
+fn a_leaf_that_goes_to_its_left_neighbour_whole_leaves_no_separator_behind() {
+    let lengths = [[5; 127].as_slice(), &[89; 20], &[239; 8], &[89; 100]].concat();
+    let members: Vec<String> = lengths.iter().enumerate().map(|(at, len)| format!("{at:.<len$}")).collect();
+    let mut set = SortedSet::new();
+    for (at, member) in members.iter().enumerate() {
+        set.add(member.as_bytes(), at as f64, Conditions::default(), &LIMITS).unwrap();
+    }
+    for at in (20..137).chain([140]) {
+        assert_eq!(set.remove(members[at].as_bytes()), Some(at as f64));
+        in_rule(&set);
+    }
+}
+
+#[test]
 fn elements_in_order_leave_full_leaves() {
     for descending in [false, true] {
         let mut set = LargeSortedSet::new(5);

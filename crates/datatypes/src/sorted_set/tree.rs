@@ -469,7 +469,8 @@ impl Inner {
         elements.leaf(self.leaf(at)).bytes()
     }
 
-    /// Moves elements between a leaf and the next one so that the first one has about so many bytes.
+    /// Moves elements between a leaf and the next one so that the first one has about so many bytes. If the next one is empty
+    /// afterwards, the separator between them is wrong, and the caller must drop that leaf.
     fn balance(&mut self, at: usize, bytes: usize, elements: &mut Elements, memory: &mut usize) {
         let (left, right) = (self.leaf(at), self.leaf(at + 1));
         elements.balance(left, right, bytes);
@@ -600,12 +601,16 @@ impl Inner {
         } else if at > 0 && fits(self, at - 1..at + 2, 2 * JOINED) {
             let bytes: usize = (at - 1..at + 2).map(|at| self.bytes(at, elements)).sum();
             self.balance(at - 1, bytes / 2, elements, memory);
-            if !elements.has_room(self.leaf(at), self.bytes(at + 1, elements)) {
+            if self.counts[at] == 0 {
+                // The left leaf has taken all of the middle one, so the separator between the two must go.
+                at
+            } else if elements.has_room(self.leaf(at), self.bytes(at + 1, elements)) {
+                self.balance(at, ROOM, elements, memory);
+                at + 1
+            } else {
                 // Large elements could not be divided evenly.
                 return;
             }
-            self.balance(at, ROOM, elements, memory);
-            at + 1
         } else {
             return;
         };
