@@ -100,6 +100,8 @@ ROUNDS ?= 100
 # How long each fuzz target runs, and `address` for AddressSanitizer.
 FUZZ_SECONDS ?= 60
 SANITIZER ?= none
+# The data structures of `make fuzz-structures`, of which JOBS run at a time.
+STRUCTURES ?= $(shell sed -nE 's/^    ([a-z_]+): [0-9_]+,$$/\1/p' crates/testing/structures/src/lib.rs)
 # Which runs of the simulator: one seed, or how many, or for how many hours.
 SEED ?=
 SEEDS ?= 1000
@@ -421,12 +423,19 @@ model: compiler ## Check the order between cores, and their sleep, with a model 
 	RUSTFLAGS="--cfg loom" CARGO_TARGET_DIR="$(TARGET)/loom" cargo test -p ringslot-cross-core --test model
 
 .PHONY: fuzz
-fuzz: compiler c++ ## Run each fuzz target for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGETS SANITIZER]
+fuzz: cargo-fuzz ## Run the fuzz target of each parser for FUZZ_SECONDS [FUZZ_SECONDS FUZZ_TARGETS SANITIZER]
+	@scripts/fuzz.sh $(FUZZ_SECONDS) $(SANITIZER) $(FUZZ_TARGETS)
+
+.PHONY: fuzz-structures
+fuzz-structures: cargo-fuzz ## Fuzz each data structure against its model for FUZZ_SECONDS [FUZZ_SECONDS STRUCTURES JOBS SANITIZER]
+	@scripts/fuzz-structures.sh "$(TARGET)" $(FUZZ_SECONDS) $(SANITIZER) $(JOBS) $(STRUCTURES)
+
+.PHONY: cargo-fuzz
+cargo-fuzz: compiler c++
 	@if ! cargo fuzz --version >/dev/null 2>&1; then
 	    echo "==> installing with cargo: $(CARGO_FUZZ)"
 	    cargo install --locked --root "$(TOOLS)" $(CARGO_FUZZ)
 	fi
-	scripts/fuzz.sh $(FUZZ_SECONDS) $(SANITIZER) $(FUZZ_TARGETS)
 
 # Miri runs what is pure: the keyspace's tables, records and memory, the rings between cores, the stand-in of a core, and the buffers that the
 # kernel reads and writes, with a test in the kernel's place. It has no io_uring, no sockets and no C code: what is left

@@ -14,7 +14,7 @@ for part in fmt clippy; do
     fi
 done
 cargo fmt --all --check
-cargo clippy --workspace --all-targets --features ringslot-fuzz/targets -- -D warnings
+cargo clippy --workspace --all-targets --features ringslot-fuzz/targets,ringslot-structures/target -- -D warnings
 # Contributors read this documentation, so it has the private items, and links to them work.
 RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --workspace --no-deps --document-private-items
 

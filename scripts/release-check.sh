@@ -112,6 +112,7 @@ for file in tests/fuzz/fuzz_targets/*.rs; do
     name="$(basename "$file" .rs)"
     step "fuzz-$name" make fuzz FUZZ_TARGETS="$name" FUZZ_SECONDS=120
 done
+step fuzz-structures make fuzz-structures FUZZ_SECONDS=300
 # Miri cannot run Lua.
 for name in script confined; do
     step "fuzz-$name-address" make fuzz FUZZ_TARGETS="$name" FUZZ_SECONDS=300 SANITIZER=address

@@ -401,6 +401,15 @@ impl<'a> SortedSetRef<'a> {
         self.len() == 0
     }
 
+    /// Panics unless all rules of the set and of its parts hold. This reads all elements.
+    pub fn check_invariants(self) {
+        match self {
+            SortedSetRef::Listpack(pack) => assert!(small::is_valid(pack)),
+            SortedSetRef::Flat(pack) => assert!(small::is_valid(pack) && self.len() <= flat::MOST_ELEMENTS),
+            SortedSetRef::Large(large) => large.tree.check(),
+        }
+    }
+
     /// Returns the score of a member.
     pub fn score(self, member: &[u8]) -> Option<f64> {
         match self {

@@ -327,19 +327,24 @@ impl Elements {
     }
 
     /// Checks that every element is found.
-    #[cfg(test)]
     pub fn check(&self, len: usize) {
         assert_eq!(self.index.len(), len, "rule 1");
         self.index.check();
-        let mut found = 0;
+        assert!(self.free.is_none(), "rule 2");
+        let (mut found, mut longs) = (0, std::collections::BTreeSet::new());
         for id in (0..self.leaves.last().map_or(0, |last| last.0 + 1)).map(LeafId) {
             let leaf = self.leaf(id);
-            assert!(leaf.len() > 0 && leaf.bytes() <= ROOM, "no leaf is empty");
+            assert!(leaf.len() > 0, "no leaf is empty");
+            leaf.check();
             for index in 0..leaf.len() {
-                let member = self.get(leaf, index).1;
+                let (score, name) = leaf.get(index);
+                let member = self.member(name);
+                assert!(!score.is_nan() && self.hash_of(name) == self.hash(member));
+                if let Name::Long(number) = name {
+                    assert!(member.len() > MOST_INLINE && longs.insert(number));
+                }
                 let address = self.find(self.hash(member), member).expect("rule 1");
                 assert_eq!(address, Address::new(id, leaf.place(index)), "rule 1");
-                assert_eq!(leaf.index_of(address.place()), index);
             }
             found += leaf.len();
         }

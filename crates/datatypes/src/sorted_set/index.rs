@@ -167,7 +167,6 @@ impl Index {
     }
 
     /// Returns the number of members.
-    #[cfg(test)]
     pub fn len(&self) -> usize {
         self.len
     }
@@ -397,7 +396,6 @@ impl Index {
     }
 
     /// Checks that all cells are where their hashes lead to, and in order.
-    #[cfg(test)]
     pub fn check(&self) {
         let runs = || self.pages.iter().flatten().enumerate();
         assert_eq!(runs().count(), self.runs);

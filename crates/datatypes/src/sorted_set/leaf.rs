@@ -267,4 +267,21 @@ impl Leaf {
         }
         old
     }
+
+    /// Checks that records and holes fill the end of the leaf without a gap or an overlap.
+    pub fn check(&self) {
+        let records = (0..self.len()).map(|index| (self.place(index), self.get(index).1.record() as u16));
+        let mut pieces: Vec<(u16, u16)> = records.collect();
+        assert_eq!(pieces.iter().map(|&(_, size)| size).sum::<u16>(), self.used);
+        let first = Some(self.hole).filter(|&hole| hole != NONE);
+        let holes = std::iter::successors(first, |&hole| Some(self.short(hole)).filter(|&next| next != NONE));
+        pieces.extend(holes.take(ROOM).map(|hole| (hole, self.short(hole + 2))));
+        pieces.sort_unstable();
+        assert!(PLACE * self.len() <= usize::from(self.records));
+        let end = pieces.iter().fold(self.records, |at, &(place, size)| {
+            assert!(place == at && place % 2 == 0 && usize::from(size) >= HOLE, "rule 1");
+            at + size
+        });
+        assert_eq!(usize::from(end), ROOM);
+    }
 }

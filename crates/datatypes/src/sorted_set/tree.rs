@@ -276,7 +276,6 @@ impl Tree {
     }
 
     /// Checks all invariants.
-    #[cfg(test)]
     pub fn check(&self) {
         let mut memory = 0;
         if self.len() > 0 {
@@ -285,6 +284,10 @@ impl Tree {
             memory = self.root.vectors();
         }
         assert_eq!(memory, self.memory, "rule 5");
+        assert!(
+            !matches!(&self.root.children, Children::Inners(inners) if inners.len() < 2),
+            "a needless level"
+        );
         assert_eq!(self.root.len(), self.len);
         self.elements.check(self.len);
     }
@@ -667,7 +670,7 @@ impl Inner {
         self.drop_child(at, memory);
     }
 
-    #[cfg(test)]
+    /// Checks the nodes below, whose elements lie between two separators. Returns the depth, and adds the memory.
     fn check(
         &self,
         elements: &Elements,

@@ -1,0 +1,34 @@
+//! The ways in which a node makes a collection anew. A life goes on with the copy.
+
+use crate::draw::Draw;
+use datatypes::collection::{Collection, Parts};
+use datatypes::gather::Gathering;
+use rdb::{Limits, Value, ValueRef};
+
+/// Returns a value as DUMP and RESTORE make it, or a snapshot.
+pub fn loaded(value: ValueRef<'_>, limits: &Limits) -> Value {
+    let mut payload = Vec::new();
+    rdb::dump(value, &mut payload);
+    rdb::restore(&payload, limits).expect("a value that was dumped can be restored")
+}
+
+/// Returns a collection as the next command finds it in the keyspace. Meanwhile, defragmentation has moved its blocks.
+pub fn stored<T: Collection>(mut collection: T, draw: &mut Draw) -> T {
+    collection.tidy();
+    match collection.into_parts() {
+        Parts::Compact(form, bytes) => T::from_compact(form, bytes),
+        Parts::Large(mut large) => {
+            let memory = large.memory();
+            Gathering::all(|_| true, draw.size(1 << 20), |gathering| large.gather(gathering));
+            assert_eq!(large.memory(), memory, "moved blocks keep their size");
+            T::from_large(large)
+        }
+    }
+}
+
+/// Frees a collection in steps, as DEL does.
+pub fn dismantle(collection: impl Collection, draw: &mut Draw) {
+    let Parts::Large(mut large) = collection.into_parts() else { return };
+    let (steps, most) = (1 + draw.size(100), large.memory() + 10);
+    assert!((0..most).any(|_| large.dismantle(steps)), "freeing ends");
+}
