@@ -102,6 +102,11 @@ FUZZ_SECONDS ?= 60
 SANITIZER ?= none
 # The data structures of `make fuzz-structures`, of which JOBS run at a time.
 STRUCTURES ?= $(shell sed -nE 's/^    ([a-z_]+): [0-9_]+,$$/\1/p' crates/testing/structures/src/lib.rs)
+# `make coverage`: the crates that it examines, and the only packages whose tests run, such as `rdb aof`. The package `tests` has
+# the suites. It also takes SUITE and ONLY. With ADD=yes, the tests of the runs before count as well.
+COVER ?= datatypes keyspace timeseries arrays rdb aof apply
+PACKAGES ?=
+ADD ?= no
 # Which runs of the simulator: one seed, or how many, or for how many hours.
 SEED ?=
 SEEDS ?= 1000
@@ -405,6 +410,13 @@ lint: compiler c++ linters python ## Check format and lints, the licences of dep
 advisories: compiler ## Look for dependencies with security advisories
 	@deny="$$(scripts/install/linter.sh "$(RINGSLOT_PEERS)" cargo-deny:$(CARGO_DENY))"
 	[ -n "$$deny" ] && "$$deny" --locked check advisories
+
+.PHONY: coverage
+coverage: CHOSEN := $(if $(PACKAGES),$(addprefix -p ringslot-,$(PACKAGES)) --tests,$(TESTS))
+coverage: SERVER := $(if $(PACKAGES)$(CRATE),$(if $(filter tests,$(PACKAGES)),-p ringslot --bin ringslot),--bin ringslot)
+coverage: compiler ## List the branches that no test of `make test` reaches [COVER PACKAGES SUITE ONLY ADD ENGINE]
+	@scripts/install/apt.sh python3:python3
+	ADD=$(ADD) RINGSLOT_BUILD_ONLY=yes scripts/coverage.sh "$(RINGSLOT_PEERS)" "$(COVER)" $(CHOSEN) $(SERVER) -- $(FILTERS)
 
 .PHONY: sim
 sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS PART]
