@@ -134,6 +134,30 @@ pub fn run(options: &Options) -> Report {
     report
 }
 
+/// Lets a few keys live through so many commands on both servers. At times the contents are compared, and both then go on
+/// with what they load from a snapshot. Returns the first difference.
+pub fn run_long_life(pair: &Pair, seed: u64, length: usize) -> Result<(), String> {
+    const PIPELINE: usize = 100;
+    const PIPELINES_BETWEEN_LOADS: usize = 300;
+    let mut life = workloads::realistic::long_life(seed);
+    let mut both = pair.connect(2)?;
+    for round in 1..=length / PIPELINE {
+        let steps =
+            life.by_ref().take(PIPELINE).map(|args| Step::Command { connection: 0, args, mask: Mask::Exact });
+        let mut result = commands(pair, &mut both, &Vec::from_iter(steps), &mut Tally::default());
+        if round % PIPELINES_BETWEEN_LOADS == 0 {
+            result = result.and_then(|()| pair.same_contents()).and_then(|()| {
+                match both.call(&["DEBUG", "RELOAD"])? {
+                    (subject, reference) if subject == reference && !subject.is_error() => Ok(()),
+                    replies => Err(format!("DEBUG RELOAD: {replies:?}")),
+                }
+            });
+        }
+        result.map_err(|why| format!("seed {seed}, pipeline {round}: {why}\n{}", pair.subject.log_tail()))?;
+    }
+    pair.same_contents()
+}
+
 /// Runs one sequence. Fails at the first difference, with the number of its pipeline.
 fn run_sequence(
     pair: &Pair,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use ringslot_tests::duel;
 use ringslot_tests::generator::{Generator, Group, Step};
-use ringslot_tests::pair::{case_files, check_case_files, check_case_files_relayed};
+use ringslot_tests::pair::{case_files, check_case_files, check_case_files_relayed, Pair};
 use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;
@@ -146,3 +146,18 @@ fn random_sequences_on_two_cores() {
 fn random_sequences_in_cluster_mode() {
     random(4_000, 2, 2, true);
 }
+
+fn long_life(reference: &Program) {
+    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
+    let pair = Pair::beside(reference, &Script::default(), 2);
+    duel::run_long_life(&pair, seed, 300_000).unwrap_or_else(|why| panic!("{why}"));
+}
+
+/// `make test-compressed` repeats this one.
+#[test]
+#[ignore = "needs Redis: make test-all"]
+fn long_life_beside_the_reference() {
+    long_life(&Program::reference());
+}
+
+ringslot_tests::with_peers!(long_life: valkey);

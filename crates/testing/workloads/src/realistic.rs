@@ -15,11 +15,13 @@ mod caches;
 mod collections;
 mod document;
 mod jobs;
+mod lives;
 mod objects;
 mod sessions;
 mod source;
 mod words;
 
+pub use lives::long_life;
 use source::Source;
 
 /// A command with its arguments. The first argument is its key.
