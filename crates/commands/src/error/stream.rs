@@ -187,6 +187,11 @@ impl CommandError {
         fixed("ERR value for ENTRIESREAD must be positive or -1")
     }
 
+    /// A consumer has the name under which released entries are kept.
+    pub fn reserved_consumer() -> CommandError {
+        fixed("ERR The consumer name 'ringslot:released' is reserved for the entries that XNACK has released")
+    }
+
     /// The minimum idle time of XCLAIM or XAUTOCLAIM is not an integer.
     pub fn bad_min_idle(command: &str) -> CommandError {
         CommandError::Text(Cow::Owned(format!("ERR Invalid min-idle-time argument for {command}")))

@@ -437,6 +437,7 @@ fn texts_of_streams_are_those_of_redis() {
              option to create an empty stream automatically.",
         ),
         (CommandError::entries_read_negative(), "ERR value for ENTRIESREAD must be positive or -1"),
+        (CommandError::reserved_consumer(), "ERR The consumer name 'ringslot:released' is reserved for the entries that XNACK has released"),
         (CommandError::bad_min_idle("XCLAIM"), "ERR Invalid min-idle-time argument for XCLAIM"),
         (CommandError::bad_claim_option("IDLE"), "ERR Invalid IDLE option argument for XCLAIM"),
         (CommandError::unknown_claim_option(b"x"), "ERR Unrecognized XCLAIM option 'x'"),

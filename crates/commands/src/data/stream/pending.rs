@@ -185,7 +185,9 @@ pub(super) fn xclaim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         args.from(5).iter().map_while(|argument| StreamId::parse_strict(argument, 0)).collect();
     let (claim, up_to) = read_claim(args.from(5 + ids.len()), min_idle, now)?;
     let drops = || claim.force && ids.iter().any(|&id| edit.get(id).is_none());
-    if name == RELEASED && claim.just_id && !drops() {
+    if !claim.just_id {
+        release::own_name(name)?;
+    } else if name == RELEASED && !drops() {
         drop(edit);
         return release::claim(cx, args, ids, &claim, reply);
     }
@@ -301,7 +303,7 @@ pub(super) fn xautoclaim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
         // As in Redis, a missing key is noticed before the arguments are read.
         cx.keys.exists(&cx.key(args, 1));
     })?;
-    let (key, group, name) = (cx.key(args, 1), args.get(2), args.get(3));
+    let (key, group, name) = (cx.key(args, 1), args.get(2), release::own_name(args.get(3))?);
     let mut edit = cx.keys.edit::<Stream>(&key)?;
     if edit.group(group).is_none() {
         let was_there = edit.was_there();

@@ -20,7 +20,9 @@
 //! 4. With CLAIM, it also runs again when the most idle pending entry is due. If there is none, the next delivery wakes it.
 
 use super::effects::Named;
-use super::{amount, id_of, id_text, write_entries, write_entry, write_id, write_id_and_fields, Outcome};
+use super::{
+    amount, id_of, id_text, release, write_entries, write_entry, write_id, write_id_and_fields, Outcome,
+};
 use crate::error::CommandError;
 use crate::framework::blocking::{until_of_milliseconds, Timeout};
 use crate::framework::{Event, Exec, Wait};
@@ -77,7 +79,7 @@ impl<'a> Request<'a> {
                 if !of_group {
                     return Err(CommandError::only_xreadgroup("GROUP"));
                 }
-                request.group = Some((args.get(i + 1), args.get(i + 2)));
+                request.group = Some((args.get(i + 1), release::own_name(args.get(i + 2))?));
                 i += 2;
             } else if is("claim") && more > 0 {
                 if !of_group {

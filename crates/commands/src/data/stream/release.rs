@@ -115,6 +115,14 @@ pub(super) fn xnack(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     Ok(())
 }
 
+/// Returns the name of a consumer that is to get entries. Fails for [`RELEASED`], whose entries any other consumer would take.
+pub(super) fn own_name(name: &[u8]) -> Result<&[u8], CommandError> {
+    if name == RELEASED {
+        return Err(CommandError::reserved_consumer());
+    }
+    Ok(name)
+}
+
 /// XCLAIM with JUSTID for the consumer [`RELEASED`] (rule 2). The group exists.
 pub(super) fn claim(
     cx: &mut Exec,

@@ -61,6 +61,18 @@ fn a_released_entry_has_no_consumer_until_it_is_claimed() {
 }
 
 #[test]
+fn no_client_gets_entries_under_the_name_of_the_released_ones() {
+    let mut node = delivered();
+    for line in [
+        "XREADGROUP GROUP g ringslot:released STREAMS s >",
+        "XCLAIM s g ringslot:released 0 1",
+        "XAUTOCLAIM s g ringslot:released 0 0",
+    ] {
+        assert!(node.run(line).starts_with("-ERR The consumer name"), "{line}");
+    }
+}
+
+#[test]
 fn a_replica_releases_and_drops_a_deleted_entry_as_its_primary_does() {
     let (mut primary, mut replica) = (delivered(), delivered());
     replica.follow_a_primary();
