@@ -385,6 +385,34 @@ impl Dict {
         });
     }
 
+    /// Panics unless invariants 1 and 2, those of the buckets and long entries, and all sums hold.
+    pub fn check_invariants(&self) {
+        let (last, full) = self.pages.split_last().expect("there is a page");
+        assert!(full.iter().all(|page| page.len() == PAGE) && (1..=PAGE).contains(&last.len()));
+        assert!(self.pages.iter().all(|page| page.capacity() <= PAGE));
+        let buckets = || self.pages.iter().flatten();
+        let sum = |of: fn(&Bucket) -> usize| buckets().map(of).sum::<usize>();
+        let sums = (sum(|_| 1), sum(Bucket::count), sum(Bucket::used), sum(Bucket::capacity));
+        assert_eq!((self.buckets, self.len, self.used, self.taken), sums);
+        let mut numbers = Vec::new();
+        for (address, bucket) in buckets().enumerate() {
+            bucket.check_invariants();
+            assert!(bucket.count() <= self.fullest, "bucket {address} is fuller than known");
+            let is_seen = self.rising && self.depth(address) > self.half().ilog2();
+            assert!(!is_seen || bucket.count() <= self.fullest_next, "bucket {address} will be too full");
+            for index in 0..bucket.count() {
+                let (key, hash) = (bucket.get(index, &self.longs).0, self.hash_at(bucket, index));
+                let place = self.find(key);
+                assert_eq!((place.hash, place.address, place.index), (hash, address, Some(index)));
+                assert_eq!(bucket.tag(index), tag_of(hash));
+                if let Entry::Long(number) = bucket.stored(index) {
+                    numbers.push(number);
+                }
+            }
+        }
+        self.longs.check_invariants(numbers);
+    }
+
     #[inline]
     fn bucket(&self, address: usize) -> &Bucket {
         &self.pages[address / PAGE][address % PAGE]

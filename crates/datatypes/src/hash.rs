@@ -29,6 +29,7 @@ mod random;
 mod tests;
 
 use crate::dict::{self, Dict};
+use crate::flat;
 use crate::footprint::allocated;
 use crate::gather::Gathering;
 use crate::listpack::{self, Item, Listpack};
@@ -67,7 +68,7 @@ pub struct LargeHash {
 
 impl LargeHash {
     fn new(limits: &Limits) -> LargeHash {
-        let may_be_flat = crate::flat::is_allowed(limits.listpack_entries);
+        let may_be_flat = flat::is_allowed(limits.listpack_entries);
         LargeHash { fields: Dict::new(limits.hash_seed), expiries: None, may_be_flat }
     }
 
@@ -101,6 +102,12 @@ impl LargeHash {
             }
             None => self.fields.dismantle(steps),
         }
+    }
+
+    /// Panics unless the dict and the expiries are intact, and each expiry belongs to a field.
+    pub fn check_invariants(&self) {
+        self.fields.check_invariants();
+        self.expiries.iter().for_each(|expiries| expiries.check_invariants(&self.fields));
     }
 
     /// Returns the expiry of a field.
@@ -280,6 +287,17 @@ impl<'a> HashRef<'a> {
                 f(Item::Str(field), Item::Str(value));
             }
         })
+    }
+
+    /// Panics unless the encoding is intact, has each field once, and has the expiries in order.
+    pub fn check_invariants(self) {
+        match self.packed() {
+            Ok(packed) => packed.check_invariants(),
+            Err(large) => large.check_invariants(),
+        }
+        if let HashRef::Flat(bytes) | HashRef::FlatEx(bytes) = self {
+            assert!(flat::fits(self.len(), bytes, 0, flat::MOST_BYTES, usize::MAX), "too large to be flat");
+        }
     }
 
     fn packed(self) -> Result<Packed<'a>, &'a LargeHash> {

@@ -104,6 +104,12 @@ impl<'a> Intset<'a> {
         Iter { integers: &self.bytes[HEADER..], width: self.width }
     }
 
+    /// Panics unless the header is right and the integers ascend.
+    pub fn check_invariants(&self) {
+        let is_empty = self.bytes[1..] == [0; HEADER - 1];
+        assert!(is_empty || Intset::validate(self.bytes).is_some(), "not an intset: {:?}", self.bytes);
+    }
+
     #[inline]
     fn value(&self, index: usize) -> i64 {
         let at = HEADER + index * self.width;

@@ -444,6 +444,14 @@ impl<'a> ListRef<'a> {
         })
     }
 
+    /// Panics unless the encoding is intact.
+    pub fn check_invariants(&self) {
+        match self {
+            ListRef::Listpack(bytes) => Listpack::new(bytes).check_invariants(),
+            ListRef::Large(list) => list.check_invariants(),
+        }
+    }
+
     /// Returns the index counted from the first element, if there is such an element.
     fn absolute(&self, index: i64) -> Option<usize> {
         let length = self.len();

@@ -38,6 +38,7 @@ mod tests;
 
 use crate::integer::{parse_i64, Decimal};
 use std::borrow::Cow;
+use std::collections::HashSet;
 
 pub use edit::{
     append, create, entry_size, insert_after, insert_before, push_back, push_back_int, push_front, remove,
@@ -326,6 +327,18 @@ impl<'a> Listpack<'a> {
             }
         }
         None
+    }
+
+    /// Panics unless the header, each element and each backlen are right.
+    pub fn check_invariants(&self) {
+        assert!(Listpack::validate(self.0).is_some(), "not a listpack: {:?}", self.0);
+    }
+
+    /// Panics unless the listpack is right, and consists of groups of `stride` elements whose first ones all differ.
+    pub(crate) fn check_groups(&self, stride: usize) {
+        self.check_invariants();
+        let firsts: HashSet<_> = self.iter().step_by(stride).map(|item| item.to_bytes()).collect();
+        assert_eq!(firsts.len() * stride, self.len(), "a group is there twice, or is not complete");
     }
 
     /// Returns the offset of the end byte.

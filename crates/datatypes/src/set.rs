@@ -99,6 +99,12 @@ impl LargeSet {
     pub fn dismantle(&mut self, steps: usize) -> bool {
         self.members.dismantle(steps)
     }
+
+    /// Panics unless the dict is intact and has no values.
+    pub fn check_invariants(&self) {
+        self.members.check_invariants();
+        assert!(self.members.iter().all(|(_, value)| value.is_empty()));
+    }
 }
 
 /// A set to be changed.
@@ -463,6 +469,22 @@ impl<'a> SetRef<'a> {
         match (self, item) {
             (SetRef::Intset(bytes), Item::Int(number)) => Intset::new(bytes).contains(number),
             _ => item.with_bytes(|member| self.contains(member)),
+        }
+    }
+
+    /// Panics unless the encoding is intact and has each member once.
+    pub fn check_invariants(self) {
+        match self {
+            SetRef::Intset(bytes) => Intset::new(bytes).check_invariants(),
+            SetRef::Listpack(bytes) => Listpack::new(bytes).check_groups(1),
+            SetRef::Flat(bytes) => {
+                Listpack::new(bytes).check_groups(1);
+                assert!(
+                    flat::fits(self.len(), bytes, 0, flat::MOST_BYTES, usize::MAX),
+                    "too large to be flat"
+                );
+            }
+            SetRef::Large(large) => large.check_invariants(),
         }
     }
 

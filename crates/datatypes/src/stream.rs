@@ -293,6 +293,24 @@ impl StreamLarge {
             + self.groups_heap
             + self.producers().map_or(0, Producers::memory)
     }
+
+    /// Panics unless invariants 1 to 3, those of the nodes, groups and producers, and all sums hold.
+    pub fn check_invariants(&self) {
+        let (mut sizes, mut len, mut below) = (NodeSizes::default(), 0, None);
+        for (&master, node) in &self.nodes {
+            assert!(below < Some(master), "node {master:?} begins among the entries of the one before");
+            below = node.check_invariants(master).or(below);
+            sizes.add(node);
+            len += node.live();
+        }
+        assert_eq!((self.counters.len, self.node_sizes), (len, sizes));
+        assert_eq!(self.counters.first_id, self.iter().next().map_or(StreamId::MIN, |entry| entry.id()));
+        assert!(below <= Some(self.counters.last_id), "an entry is above the last id");
+        self.groups.values().for_each(Group::check_invariants);
+        let groups = self.groups.iter().map(|(name, group)| allocated(name.len()) + group.memory());
+        assert_eq!(self.groups_heap, groups.sum());
+        self.producers.iter().for_each(|producers| producers.check_invariants());
+    }
 }
 
 // Writing.

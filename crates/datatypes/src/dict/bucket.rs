@@ -396,6 +396,23 @@ impl Bucket {
         (0..other.count()).for_each(|index| self.copy(other, index));
     }
 
+    /// Panics unless invariants 1 to 4 hold.
+    pub(super) fn check_invariants(&self) {
+        assert_eq!(self.capacity(), allocated(self.capacity()));
+        if self.count() == 0 {
+            return assert_eq!(self.capacity(), 0, "a bucket without entries has a block");
+        }
+        assert!(self.room().is_multiple_of(ROOM_STEP) && self.count() <= self.room());
+        let mut end = Bucket::base(self.room());
+        for index in 0..self.count() {
+            assert_eq!(self.at(index), end, "a gap before entry {index}");
+            let size = self.stored(index).size();
+            assert!(size <= 2 + MOST_INLINE);
+            end += size;
+        }
+        assert_eq!(end, self.block.len());
+    }
+
     /// Appends an entry of another bucket.
     fn copy(&mut self, other: &Bucket, index: usize) {
         let entry = other.bytes(index);

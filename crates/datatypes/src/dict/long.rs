@@ -243,6 +243,25 @@ impl Longs {
     pub(crate) fn is_dismantled(&self) -> bool {
         self.pages.is_empty()
     }
+
+    /// Panics unless exactly the slots with these numbers are used, all others are listed as free, and the sums are right.
+    pub(crate) fn check_invariants(&self, mut numbers: Vec<u32>) {
+        let slots = || self.pages.iter().flatten();
+        assert!(self.pages.iter().rev().skip(1).all(|page| page.len() == PAGE));
+        assert!(self.pages.iter().all(|page| (1..=PAGE).contains(&page.capacity())));
+        assert_eq!(self.pages.is_empty(), numbers.is_empty());
+        numbers.sort_unstable();
+        let used = (0..).zip(slots()).filter(|(_, slot)| !matches!(slot, Slot::Free(_)));
+        assert!(used.map(|(number, _)| number).eq(numbers.iter().copied()), "each long entry has one owner");
+        assert_eq!((self.used, self.bytes), (numbers.len(), slots().map(Slot::heap).sum()));
+        let mut free = self.free;
+        for _ in self.used..slots().count() {
+            assert_ne!(free, NONE, "a free slot is lost");
+            let Slot::Free(next) = self.slot(free) else { panic!("slot {free} is listed as free") };
+            free = *next;
+        }
+        assert_eq!(free, NONE);
+    }
 }
 
 #[cfg(test)]

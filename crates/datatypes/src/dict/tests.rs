@@ -1,35 +1,7 @@
-//! A dict must do what a `HashMap` does: every operation, growth and shrinkage, cursors and random
-//! choices.
+//! Single cases: prefetching, the cost of scans, the sizes of buckets, fair draws and memory.
 
 use super::*;
-use proptest::prelude::*;
-use std::collections::{HashMap, HashSet};
-
-impl Dict {
-    /// Checks the sums, and invariants 1 and 2, against the actual buckets.
-    fn check(&self) {
-        let buckets: Vec<&Bucket> = self.pages.iter().flatten().collect();
-        assert_eq!(buckets.len(), self.buckets);
-        assert_eq!(buckets.iter().map(|b| b.count()).sum::<usize>(), self.len);
-        assert_eq!(buckets.iter().map(|b| b.used()).sum::<usize>(), self.used);
-        assert_eq!(buckets.iter().map(|b| b.capacity()).sum::<usize>(), self.taken);
-        assert!(buckets.iter().all(|b| b.count() <= self.fullest), "no bucket is taller than known");
-        for (address, bucket) in buckets.iter().enumerate() {
-            for index in 0..bucket.count() {
-                let hash = self.hash_at(bucket, index);
-                assert_eq!(self.address(hash), address);
-                assert_eq!(bucket.tag(index), tag_of(hash));
-                assert_eq!(keyed_hash(self.seed, bucket.get(index, &self.longs).0), hash);
-            }
-        }
-    }
-
-    fn to_map(&self) -> HashMap<Vec<u8>, Vec<u8>> {
-        let map: HashMap<_, _> = self.iter().map(|(k, v)| (k.to_vec(), v.to_vec())).collect();
-        assert_eq!(map.len(), self.len, "an entry is iterated once");
-        map
-    }
-}
+use std::collections::HashSet;
 
 #[test]
 fn a_prefetch_asks_for_all_that_a_look_up_reads() {
@@ -70,161 +42,6 @@ fn numbers(seed: u64) -> impl FnMut() -> u64 {
         state ^= state << 25;
         state ^= state >> 27;
         state.wrapping_mul(0x2545_f491_4f6c_dd1d)
-    }
-}
-
-#[derive(Clone, Debug)]
-enum Step {
-    Insert(u16, Vec<u8>),
-    Add(u16, Vec<u8>),
-    Overwrite(u16),
-    Remove(u16),
-    Get(u16),
-    Pop(u64),
-    AddMany(u16, u16),
-    RemoveMany(u16, u16),
-}
-
-/// Returns a key. Some keys are empty, some long, and some are long only with their value.
-fn key(number: u16) -> Vec<u8> {
-    let text = number.to_string().into_bytes();
-    match number % 23 {
-        0 if number == 0 => Vec::new(),
-        1 => text.repeat(70),
-        2 => text.repeat(40),
-        _ => text,
-    }
-}
-
-fn value() -> impl Strategy<Value = Vec<u8>> {
-    prop_oneof![
-        4 => prop::collection::vec(any::<u8>(), 0..20),
-        1 => (0usize..700, any::<u8>()).prop_map(|(len, byte)| vec![byte; len]),
-        1 => (245usize..260, any::<u8>()).prop_map(|(len, byte)| vec![byte; len]),
-    ]
-}
-
-fn step() -> impl Strategy<Value = Step> {
-    let number = || prop_oneof![0u16..60, 0u16..2000];
-    prop_oneof![
-        6 => (number(), value()).prop_map(|(k, v)| Step::Insert(k, v)),
-        2 => (number(), value()).prop_map(|(k, v)| Step::Add(k, v)),
-        2 => number().prop_map(Step::Overwrite),
-        4 => number().prop_map(Step::Remove),
-        2 => number().prop_map(Step::Get),
-        2 => any::<u64>().prop_map(Step::Pop),
-        1 => (number(), 0u16..800).prop_map(|(from, n)| Step::AddMany(from, n)),
-        1 => (number(), 0u16..800).prop_map(|(from, n)| Step::RemoveMany(from, n)),
-    ]
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
-
-    #[test]
-    fn a_dict_does_what_a_map_does(seed in any::<u64>(), steps in prop::collection::vec(step(), 1..120)) {
-        let mut dict = Dict::new(seed);
-        let mut map: HashMap<Vec<u8>, Vec<u8>> = HashMap::new();
-        for step in steps {
-            match step {
-                Step::Insert(k, v) => {
-                    prop_assert_eq!(dict.insert(&key(k), &v), map.insert(key(k), v).is_none());
-                }
-                Step::Add(k, v) => {
-                    let new = !map.contains_key(&key(k));
-                    prop_assert_eq!(dict.add(&key(k), &v), new);
-                    map.entry(key(k)).or_insert(v);
-                }
-                Step::Overwrite(k) => {
-                    let place = dict.find(&key(k));
-                    let there = map.get_mut(&key(k));
-                    prop_assert_eq!(dict.value_at(place), there.as_deref().map(|v| &v[..]));
-                    if let Some(there) = there {
-                        there.iter_mut().for_each(|byte| *byte ^= 0x55);
-                        dict.insert_at(place, &key(k), there);
-                    }
-                }
-                Step::Remove(k) => prop_assert_eq!(dict.remove(&key(k)), map.remove(&key(k)).is_some()),
-                Step::Get(k) => {
-                    prop_assert_eq!(dict.get(&key(k)), map.get(&key(k)).map(|v| &v[..]));
-                    prop_assert_eq!(dict.contains(&key(k)), map.contains_key(&key(k)));
-                }
-                Step::Pop(seed) => {
-                    let mut popped = None;
-                    let some = dict.pop_random(&mut numbers(seed), &mut |k, v| {
-                        popped = Some((k.to_vec(), v.to_vec()));
-                    });
-                    prop_assert_eq!(some, !map.is_empty());
-                    if let Some((k, v)) = popped {
-                        prop_assert_eq!(map.remove(&k), Some(v));
-                    }
-                }
-                Step::AddMany(from, n) => {
-                    for k in from..from + n {
-                        dict.insert(&key(k), b"many");
-                        map.insert(key(k), b"many".to_vec());
-                    }
-                }
-                Step::RemoveMany(from, n) => {
-                    for k in from..from + n {
-                        prop_assert_eq!(dict.remove(&key(k)), map.remove(&key(k)).is_some());
-                    }
-                }
-            }
-            prop_assert_eq!(dict.len(), map.len());
-            dict.check();
-        }
-        prop_assert_eq!(dict.to_map(), map.clone());
-        let copy = dict.clone();
-        copy.check();
-        prop_assert_eq!(copy.to_map(), map);
-    }
-
-    /// A scan shows the entries that stay, while others come and go between the calls.
-    #[test]
-    fn a_scan_shows_every_entry_that_stays(
-        seed in any::<u64>(),
-        stay in 1usize..400,
-        phases in prop::collection::vec((any::<bool>(), 0usize..1500), 1..30),
-        count in 1usize..40,
-    ) {
-        let mut dict = Dict::new(seed);
-        for n in 0..stay {
-            dict.insert(format!("stay {n}").as_bytes(), &n.to_le_bytes());
-        }
-        let mut others: Vec<usize> = Vec::new();
-        let mut next = 0;
-        let mut told = HashSet::new();
-        let mut cursor = 0;
-        let mut phases = phases.into_iter().cycle();
-        let mut calls = 0;
-        loop {
-            cursor = dict.scan(cursor, count, &mut |key, _| {
-                told.insert(key.to_vec());
-            });
-            calls += 1;
-            prop_assert!(calls < 5000, "a scan ends");
-            if cursor == 0 {
-                break;
-            }
-            // From here on nothing changes, so that the scan ends.
-            if calls > 60 {
-                continue;
-            }
-            let (grow, by) = phases.next().expect("phases repeat");
-            for _ in 0..by {
-                if grow {
-                    dict.insert(format!("other {next}").as_bytes(), b"");
-                    others.push(next);
-                    next += 1;
-                } else if let Some(n) = others.pop() {
-                    dict.remove(format!("other {n}").as_bytes());
-                }
-            }
-        }
-        for n in 0..stay {
-            prop_assert!(told.contains(format!("stay {n}").as_bytes()), "{} of {} was not told", n, stay);
-        }
     }
 }
 
@@ -271,7 +88,7 @@ fn removing_what_a_scan_shows_makes_no_huge_buckets() {
             assert!(fullest < Some(2 * BYTES_MOST), "a bucket of {fullest:?} bytes");
             calls += 1;
             if calls % 50 == 0 || dict.len() < 2000 {
-                dict.check();
+                dict.check_invariants();
                 let mut draws = 0;
                 let random = dict.random(&mut || {
                     draws += 1;
@@ -310,7 +127,7 @@ fn filling_in_the_order_of_a_cursor_makes_no_huge_buckets() {
         }
     }
     assert!(fullest < 3 * HUGE, "a bucket of {fullest} bytes");
-    to.check();
+    to.check_invariants();
     assert_eq!(to.len(), 200_000);
     assert!(to.memory() < from.memory() * 5 / 4, "{} instead of {}", to.memory(), from.memory());
 }
@@ -384,12 +201,9 @@ fn memory_is_given_back_with_the_entries() {
     assert!(overhead < 15.0, "{overhead} bytes beyond the member");
     for n in 0..19_900u32 {
         assert!(dict.remove(format!("member:{n:09}").as_bytes()));
-        assert!(
-            n % 1000 != 0 || {
-                dict.check();
-                true
-            }
-        );
+        if n % 1000 == 0 {
+            dict.check_invariants();
+        }
     }
     assert!(dict.memory() < full / 30, "{} of {full}", dict.memory());
 }
@@ -425,7 +239,7 @@ fn a_bucket_that_is_hit_all_the_time_takes_long_entries() {
             }
         }
     }
-    dict.check();
+    dict.check_invariants();
     assert!(added.iter().all(|key| dict.get(key) == Some(&[7; 200][..])));
     for key in &added {
         assert!(dict.remove(key));

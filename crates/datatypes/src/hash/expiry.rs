@@ -7,6 +7,7 @@ use crate::dict::{keyed_hash, Dict};
 use crate::footprint::allocated;
 use crate::gather::Gathering;
 use crate::stream::{IdMap, StreamId};
+use std::collections::BTreeSet;
 use std::mem;
 
 /// The bytes of an expiry: see [`super::LATEST_EXPIRY`].
@@ -84,6 +85,16 @@ impl Expiries {
 
     pub(super) fn dismantle(&mut self, steps: usize) -> bool {
         self.order.dismantle(steps) && self.times.dismantle(steps)
+    }
+
+    /// Panics unless there are expiries, all of them of these fields, and the order has exactly the same ones.
+    pub(super) fn check_invariants(&self, fields: &Dict) {
+        self.times.check_invariants();
+        self.order.check_invariants();
+        assert!(!self.is_empty() && self.times.iter().all(|(field, _)| fields.contains(field)));
+        let id_of = |(field, time)| StreamId::new(time_of(time), keyed_hash(self.times.seed(), field));
+        let ids: BTreeSet<StreamId> = self.times.iter().map(id_of).collect();
+        assert!(self.order.range(StreamId::MIN).map(|(id, ())| id).eq(ids), "the order has other expiries");
     }
 }
 

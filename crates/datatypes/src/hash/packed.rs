@@ -64,6 +64,16 @@ impl<'a> Packed<'a> {
         Entry { field: self.pack.get(pos), value: self.pack.get(value), expiry }
     }
 
+    /// Panics unless each field is there once, and triples have their order.
+    pub(super) fn check_invariants(&self) {
+        self.pack.check_groups(self.stride);
+        if self.stride == 3 {
+            let times = || self.pack.iter().skip(2).step_by(3);
+            assert!(times().all(|time| matches!(time, Item::Int(0..))));
+            assert!(times().is_sorted_by_key(|time| expiry_of(time).unwrap_or(u64::MAX)));
+        }
+    }
+
     /// Returns the place before which a field belongs that expires at `at_ms`: behind the fields that expire before
     /// or with it.
     fn place_for(&self, at_ms: u64) -> Option<Pos> {

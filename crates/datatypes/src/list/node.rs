@@ -14,7 +14,7 @@
 //! node. They are the same as in Redis, so that nodes are the same. So the payloads of DUMP are the same too, and a
 //! quicklist becomes a listpack at the same moment.
 
-use super::{Contents, End, Limits};
+use super::{Contents, End, Limits, NodeRef};
 use crate::footprint::{allocated, for_growth, of_vector, SPARE_PART};
 use crate::gather::Gathering;
 use crate::listpack::{self, Encoded, Item, Listpack, Pos};
@@ -263,6 +263,21 @@ impl Node {
     pub fn seal(&mut self) {
         self.close_room();
         self.bytes.shrink_to_fit();
+    }
+
+    /// Panics unless the node has as many elements as it counts, at least one, and has room only where it may.
+    pub fn check_invariants(&self) {
+        assert!(self.room == 0 || !self.plain && self.storage == Storage::Plain);
+        let contents = self.contents();
+        let count = match contents.get() {
+            NodeRef::Plain(_) => 1,
+            NodeRef::Packed(listpack) => {
+                listpack.check_invariants();
+                listpack.len()
+            }
+        };
+        assert!(count > 0, "a node is empty");
+        assert_eq!((self.count(), self.len()), (count, contents.bytes.len()));
     }
 
     fn place_of_end(&self, end: End) -> Pos {

@@ -304,6 +304,11 @@ impl Quicklist {
         self.tree.nodes() == 0
     }
 
+    /// Panics unless the tree and all its nodes are intact.
+    pub fn check_invariants(&self) {
+        self.tree.check_invariants();
+    }
+
     fn node(&self, ordinal: usize) -> &Node {
         self.tree.get(ordinal).expect("a node of the list")
     }
@@ -390,18 +395,6 @@ impl Quicklist {
             self.tree.update(ordinal, |node| node.remove_range(offset, count));
         }
         is_gone
-    }
-
-    #[cfg(test)]
-    pub(super) fn check(&self) {
-        self.tree.check();
-        let savings = self.tree.iter().fold(Savings::default(), |sum, node| sum + node.savings());
-        assert_eq!(self.savings(), savings);
-        for node in self.nodes_from(0) {
-            if let NodeRef::Packed(listpack) = node.get() {
-                assert!(Listpack::validate(listpack.bytes()).is_some());
-            }
-        }
     }
 }
 

@@ -23,7 +23,6 @@ use super::End;
 use crate::gather::Gathering;
 use crate::stored::{Recoding, Storage};
 use compression::{Compressor, Effort, Savings};
-use std::ops::Add;
 
 /// The greatest number of entries in a block: 1.3 KB, within which an insertion moves entries. A block has one entry
 /// more until it is split, and with that one the allocation has an even size.
@@ -223,6 +222,12 @@ impl Tree {
         (0..self.nodes()).map(|ordinal| self.get(ordinal).expect("as many as there are"))
     }
 
+    /// Panics unless all sums are right, no block is empty or too large, and all nodes are intact and at one depth.
+    pub fn check_invariants(&self) {
+        self.root.check_invariants();
+        assert!(!matches!(&self.root.block, Block::Branches(branches) if branches.len() < 2));
+    }
+
     /// Removes levels that have only one branch.
     fn lower(&mut self) {
         while let Block::Branches(branches) = &mut self.root.block {
@@ -261,24 +266,26 @@ impl Branch {
 
     /// Sums up the entries of the branch, which have their own sums.
     fn recount(&mut self) {
-        self.savings = match &self.block {
-            Block::Nodes(nodes) => nodes.iter().map(Node::savings).fold(Savings::default(), Add::add),
-            Block::Branches(branches) => {
-                branches.iter().map(|branch| branch.savings).fold(Savings::default(), Add::add)
+        (self.nodes, self.elements, self.heap, self.savings) = self.block.sums();
+    }
+
+    /// Checks the branch and all that is below it. Returns its depth.
+    fn check_invariants(&self) -> usize {
+        assert!(self.block.len() <= FANOUT);
+        assert_eq!((self.nodes, self.elements, self.heap, self.savings), self.block.sums());
+        match &self.block {
+            Block::Nodes(nodes) => {
+                assert!(nodes.capacity() <= ROOM);
+                nodes.iter().for_each(Node::check_invariants);
+                0
             }
-        };
-        (self.nodes, self.elements, self.heap) = match &self.block {
-            Block::Nodes(nodes) => nodes.iter().fold(
-                (nodes.len(), 0, nodes.capacity() * size_of::<Node>()),
-                |(count, elements, heap), node| (count, elements + node.count(), heap + node.heap()),
-            ),
-            Block::Branches(branches) => branches.iter().fold(
-                (0, 0, branches.capacity() * size_of::<Branch>()),
-                |(nodes, elements, heap), branch| {
-                    (nodes + branch.nodes, elements + branch.elements, heap + branch.heap)
-                },
-            ),
-        };
+            Block::Branches(branches) => {
+                assert!(branches.capacity() <= ROOM && branches.iter().all(|branch| branch.block.len() > 0));
+                let depth = branches[0].check_invariants();
+                assert!(branches[1..].iter().all(|branch| branch.check_invariants() == depth));
+                depth + 1
+            }
+        }
     }
 
     /// Returns a node below this branch. The node must exist.
@@ -394,6 +401,29 @@ impl Block {
         }
     }
 
+    /// Returns the nodes, the elements, the bytes of heap and the savings of the block's entries.
+    fn sums(&self) -> (usize, usize, usize, Savings) {
+        match self {
+            Block::Nodes(nodes) => nodes.iter().fold(
+                (nodes.len(), 0, nodes.capacity() * size_of::<Node>(), Savings::default()),
+                |(count, elements, heap, savings), node| {
+                    (count, elements + node.count(), heap + node.heap(), savings + node.savings())
+                },
+            ),
+            Block::Branches(branches) => branches.iter().fold(
+                (0, 0, branches.capacity() * size_of::<Branch>(), Savings::default()),
+                |(nodes, elements, heap, savings), branch| {
+                    (
+                        nodes + branch.nodes,
+                        elements + branch.elements,
+                        heap + branch.heap,
+                        savings + branch.savings,
+                    )
+                },
+            ),
+        }
+    }
+
     fn split_at(&mut self, from: usize) -> Block {
         match self {
             Block::Nodes(nodes) => Block::Nodes(split_at(nodes, from)),
@@ -458,42 +488,4 @@ fn split_at<T>(entries: &mut Vec<T>, from: usize) -> Vec<T> {
     let mut right = Vec::with_capacity(ROOM);
     right.extend(entries.drain(from..));
     right
-}
-
-#[cfg(test)]
-impl Tree {
-    /// Checks the invariants at the top of `tree.rs`.
-    pub fn check(&self) {
-        self.root.check();
-        assert!(!matches!(&self.root.block, Block::Branches(branches) if branches.len() < 2));
-    }
-}
-
-#[cfg(test)]
-impl Branch {
-    /// Checks the sums and returns the depth.
-    fn check(&self) -> usize {
-        assert!(self.block.len() <= FANOUT);
-        let (mut nodes, mut elements) = (0, 0);
-        let (heap, depth) = match &self.block {
-            Block::Nodes(entries) => {
-                assert!(entries.iter().all(|node| node.count() > 0));
-                nodes += entries.len();
-                elements += entries.iter().map(Node::count).sum::<usize>();
-                assert!(entries.capacity() <= ROOM);
-                (entries.capacity() * size_of::<Node>() + entries.iter().map(Node::heap).sum::<usize>(), 0)
-            }
-            Block::Branches(entries) => {
-                let depths: Vec<usize> = entries.iter().map(Branch::check).collect();
-                assert!(depths.iter().all(|depth| *depth == depths[0]));
-                assert!(entries.iter().all(|branch| branch.block.len() > 0));
-                nodes += entries.iter().map(|branch| branch.nodes).sum::<usize>();
-                elements += entries.iter().map(|branch| branch.elements).sum::<usize>();
-                let below: usize = entries.iter().map(|branch| branch.heap).sum();
-                (entries.capacity() * size_of::<Branch>() + below, depths[0] + 1)
-            }
-        };
-        assert_eq!((self.nodes, self.elements, self.heap), (nodes, elements, heap));
-        depth
-    }
 }

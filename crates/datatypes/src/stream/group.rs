@@ -343,6 +343,27 @@ impl Group {
             + self.idle.as_ref().map_or(0, Idle::memory)
     }
 
+    /// Panics unless invariants 1, 2 and 5, those of the lists of ids, and the sums hold. The index of idle entries has only
+    /// pending ones, each at its place.
+    pub(super) fn check_invariants(&self) {
+        self.pending.check_invariants();
+        assert!(self.is_owned() && self.names.len() == self.consumers.len());
+        for (&number, consumer) in &self.consumers {
+            consumer.pending.check_invariants();
+            assert!(number != NOBODY && self.consumer(&consumer.name) == Some(number));
+            let is_its = |id| self.pending.get(id).is_some_and(|pending| pending.consumer == number);
+            assert!(consumer.pending_ids().all(is_its), "{number:?} has an entry that is not its own");
+        }
+        assert_eq!(self.released, self.consumer(RELEASED));
+        assert_eq!(self.consumers_heap, self.consumers.values().map(Consumer::heap).sum());
+        for place in self.idle.iter().flat_map(|Idle(places)| places) {
+            assert_eq!(
+                self.pending.get(place.id).map(|pending| pending.place(place.id, self.released)),
+                Some(*place)
+            );
+        }
+    }
+
     /// Frees pieces, one for each step. Returns whether nothing is left.
     pub(super) fn dismantle(&mut self, steps: &mut usize) -> bool {
         if self.idle.as_mut().is_some_and(|idle| !idle.dismantle(steps)) {

@@ -197,6 +197,18 @@ impl<V> IdMap<V> {
         self.chunks.len()
     }
 
+    /// Panics unless invariants 1 and 2 and the sums hold.
+    pub fn check_invariants(&self) {
+        let (mut len, mut heap, mut below) = (0, 0, None);
+        for (&key, chunk) in &self.chunks {
+            assert!((1..=CHUNK).contains(&chunk.len()) && chunk.is_sorted_by(|this, next| this.0 < next.0));
+            assert!(below < Some(key) && key <= chunk[0].0, "chunk {key:?} has a wrong key");
+            (len, heap, below) =
+                (len + chunk.len(), heap + of_vector(chunk), chunk.last().map(|pair| pair.0));
+        }
+        assert_eq!((self.len, self.heap), (len, heap));
+    }
+
     fn drop_chunk(&mut self, key: StreamId) {
         let chunk = self.chunks.remove(&key).expect("the caller found the chunk");
         self.heap -= of_vector(&chunk);
@@ -264,56 +276,6 @@ impl<'a, V> Iterator for Pairs<'a, V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::prelude::*;
-
-    fn check(map: &IdMap<u64>, model: &BTreeMap<StreamId, u64>) {
-        assert_eq!(map.len(), model.len());
-        assert_eq!(map.first(), model.keys().next().copied());
-        assert_eq!(map.last(), model.keys().next_back().copied());
-        assert!(map.range(StreamId::MIN).map(|(id, &v)| (id, v)).eq(model.iter().map(|(&id, &v)| (id, v))));
-        let mut heap = 0;
-        let mut above = None;
-        for (key, chunk) in &map.chunks {
-            assert!(!chunk.is_empty() && chunk.len() <= CHUNK && *key <= chunk[0].0);
-            assert!(above.is_none_or(|above| above < *key));
-            above = chunk.last().map(|pair| pair.0);
-            heap += of_vector(chunk);
-        }
-        assert_eq!(map.heap, heap);
-    }
-
-    proptest! {
-        #![proptest_config(ProptestConfig::with_cases(200))]
-        #[test]
-        fn it_is_an_ordered_map(
-            steps in proptest::collection::vec((0u8..8, 0u64..600, any::<u64>()), 1..1200),
-            mostly_adds in any::<bool>(),
-        ) {
-            let (mut map, mut model) = (IdMap::default(), BTreeMap::new());
-            for (kind, number, value) in steps {
-                let id = StreamId::new(number / 7, number % 7);
-                match kind {
-                    0..=2 => prop_assert_eq!(map.insert(id, value), model.insert(id, value)),
-                    3 if mostly_adds => prop_assert_eq!(map.insert(id, value), model.insert(id, value)),
-                    3..=5 => prop_assert_eq!(map.remove(id), model.remove(&id)),
-                    6 => {
-                        prop_assert_eq!(map.get(id), model.get(&id));
-                        let first = model.range(id..).next().map(|(&id, value)| (id, value));
-                        prop_assert_eq!(map.first_from(id), first);
-                    }
-                    _ if number == 0 => {
-                        map.retain(|_, value| value % 3 != 0);
-                        model.retain(|_, value| *value % 3 != 0);
-                    }
-                    _ => {}
-                }
-            }
-            check(&map, &model);
-            while !map.dismantle(2) {}
-            check(&map, &BTreeMap::new());
-            prop_assert_eq!(map.memory(), 0);
-        }
-    }
 
     #[test]
     fn ids_in_order_leave_no_holes_and_drain_to_nothing() {

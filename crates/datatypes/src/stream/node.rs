@@ -252,6 +252,18 @@ impl Node {
     pub(super) fn close(&mut self) {
         self.bytes.shrink_to_fit();
     }
+
+    /// Panics unless the invariants hold, and no live entry is below the node's key. Returns the id of the last live entry.
+    pub(super) fn check_invariants(&self, master: StreamId) -> Option<StreamId> {
+        let read = Node::validate(master, self.bytes().to_vec()).expect("the bytes are a node");
+        assert_eq!((self.live, self.deleted, self.len()), (read.live, read.deleted, read.len()));
+        let view = NodeView::new(master, &read.bytes);
+        assert!(
+            view.seek(StreamId::MIN).is_none_or(|first| first.id >= master),
+            "an entry is below its node"
+        );
+        view.last_live().map(|last| last.id)
+    }
 }
 
 fn pieces(fields: usize, same: bool) -> usize {

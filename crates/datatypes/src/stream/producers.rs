@@ -179,6 +179,21 @@ impl Producers {
         removed
     }
 
+    /// Panics unless rule 1 and the sums hold, and both indexes agree with the order of each producer.
+    pub(super) fn check_invariants(&self) {
+        let (mut messages, mut heap) = (0, 0);
+        for (name, producer) in &self.producers {
+            let Producer { order, entries } = producer;
+            assert!((1..=self.window.size).contains(&(order.len() as u64)));
+            assert!(entries.len() == order.len() && *entries == order.iter().cloned().collect());
+            assert!(self.by_age.contains(&(order[0].1.ms, Arc::clone(name))));
+            messages += order.len();
+            heap += of_shared(name.len()) + producer.heap();
+            heap += entries.keys().map(|message| of_shared(message.len())).sum::<usize>();
+        }
+        assert_eq!((self.by_age.len(), self.messages, self.heap), (self.producers.len(), messages, heap));
+    }
+
     /// Removes the oldest message. Returns false if there is none.
     pub(super) fn forget_oldest(&mut self) -> bool {
         let oldest = self.by_age.first().map(|(_, name)| Arc::clone(name));
@@ -214,7 +229,6 @@ impl Producers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::prelude::*;
 
     const WINDOW: Window = Window { duration_s: 1, size: 3 };
 
@@ -235,27 +249,5 @@ mod tests {
         assert_eq!((producers.iter().len(), producers.messages(), producers.added), (3, 3, 10));
         assert_eq!(producers.expire(u64::MAX, 100), 3);
         assert_eq!((producers.memory(), producers.next_expiry()), (empty, None));
-    }
-
-    proptest! {
-        #[test]
-        fn each_producer_has_its_latest_messages(sent in prop::collection::vec((0..3u8, 0..6u8, 0..50u64), 0..60)) {
-            let mut producers = Producers::new(WINDOW);
-            let mut model: BTreeMap<u8, Vec<(u8, StreamId)>> = BTreeMap::new();
-            for (name, message, ms) in sent {
-                producers.record(&[name], &[message], StreamId::new(ms, 1));
-                let messages = model.entry(name).or_default();
-                messages.retain(|(known, _)| *known != message);
-                messages.push((message, StreamId::new(ms, 1)));
-                messages.drain(..messages.len().saturating_sub(3));
-            }
-            let listed = |producer: &Producer| producer.messages().map(|(id, entry)| (id[0], entry)).collect();
-            let found: BTreeMap<u8, Vec<_>> = producers.iter().map(|(name, one)| (name[0], listed(one))).collect();
-            prop_assert_eq!(&found, &model);
-            let oldest = model.values().map(|messages| WINDOW.end(messages[0].1.ms)).min();
-            prop_assert_eq!(producers.next_expiry(), oldest);
-            while producers.forget_oldest() {}
-            prop_assert_eq!((producers.heap, producers.messages), (0, 0));
-        }
     }
 }

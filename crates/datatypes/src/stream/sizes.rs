@@ -7,7 +7,7 @@ use crate::stored::{Nodes, Recoding, Storage};
 use compression::{Compressor, Savings};
 
 /// Sums over the nodes of a stream.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct NodeSizes {
     /// The bytes of heap, without the tree that has the nodes.
     pub heap: usize,

@@ -3,13 +3,26 @@
 use crate::draw::Draw;
 use datatypes::collection::{Collection, Parts};
 use datatypes::gather::Gathering;
-use rdb::{Limits, Value, ValueRef};
+use rdb::{Dump, Limits, Restore, Value, ValueRef};
 
 /// Returns a value as DUMP and RESTORE make it, or a snapshot.
 pub fn loaded(value: ValueRef<'_>, limits: &Limits) -> Value {
     let mut payload = Vec::new();
     rdb::dump(value, &mut payload);
     rdb::restore(&payload, limits).expect("a value that was dumped can be restored")
+}
+
+/// Does the same in steps, with the format of this version.
+pub fn loaded_in_steps(value: ValueRef<'_>, version: u16, limits: &Limits, draw: &mut Draw) -> Value {
+    let (mut dump, mut restore, mut payload) = (Dump::new(version), Restore::new(), Vec::new());
+    let budget = 1 << (3 + draw.below(18));
+    while !dump.step(value, budget, &mut payload) {}
+    draw.spend(payload.len() / 256);
+    loop {
+        if let Some(value) = restore.step(&payload, limits, budget).expect("it was dumped") {
+            return value;
+        }
+    }
 }
 
 /// Returns a collection as the next command finds it in the keyspace. Meanwhile, defragmentation has moved its blocks.

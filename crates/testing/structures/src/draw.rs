@@ -83,6 +83,20 @@ impl<'a> Draw<'a> {
         (0..repeats).map(number).map(|number| number % pool).collect()
     }
 
+    /// Returns the elements for a repeated operation, at least one. Long ones take more of the budget, so they are fewer.
+    pub fn batch(&mut self, elements: &Elements, pool: usize) -> Vec<Vec<u8>> {
+        let (most, mut bytes) = (self.budget * 128, 0);
+        let mut numbers = self.numbers(pool).into_iter();
+        let next = || {
+            let element = elements.get(numbers.next().filter(|_| bytes <= most)?);
+            bytes += element.len();
+            Some(element)
+        };
+        let batch = std::iter::from_fn(next).collect();
+        self.spend(bytes / 256);
+        batch
+    }
+
     /// Returns a distribution of elements, whose lengths lie anywhere up to the last of `thresholds`, or closely around any of them.
     pub fn elements(&mut self, thresholds: &[usize]) -> Elements {
         let longest = thresholds.last().copied().unwrap_or(0);

@@ -13,6 +13,8 @@
 
 mod copies;
 mod draw;
+mod scan;
+mod upkeep;
 
 /// Plays one input, and panics at a fault.
 pub type Check = fn(&[u8]);
@@ -35,8 +37,16 @@ macro_rules! structures {
     };
 }
 
+mod dict;
+mod list;
+mod listpack;
+mod set;
 mod sorted_set;
 
 structures! {
+    dict: 100,
+    list: 200,
+    listpack: 100,
+    set: 200,
     sorted_set: 200,
 }
