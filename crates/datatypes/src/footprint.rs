@@ -42,6 +42,13 @@ pub fn of_vector<T>(vector: &Vec<T>) -> usize {
     allocated(vector.capacity() * size_of::<T>())
 }
 
+/// Returns a copy of a vector with the same capacity. So a sum of [`of_vector`] is true of the copies, too.
+pub(crate) fn with_same_capacity<T: Clone>(vector: &Vec<T>) -> Vec<T> {
+    let mut copy = Vec::with_capacity(vector.capacity());
+    copy.extend_from_slice(vector);
+    copy
+}
+
 /// Returns the capacity for a node of a list or stream that has to hold `wanted` bytes. It gets a little more, so that an added byte
 /// costs moving few others. It is doubled if the value can afford so many `spare` bytes.
 #[inline]

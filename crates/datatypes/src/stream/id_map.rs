@@ -12,7 +12,7 @@
 //! 4. Every operation on one id moves at most one chunk, a few KB.
 
 use super::id::StreamId;
-use crate::footprint::{of_tree, of_vector};
+use crate::footprint::{of_tree, of_vector, with_same_capacity};
 use crate::gather::Gathering;
 use std::collections::btree_map::{self, BTreeMap};
 
@@ -22,7 +22,7 @@ const CHUNK: usize = 64;
 type Chunk<V> = Vec<(StreamId, V)>;
 
 /// A map from ids to values.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct IdMap<V> {
     chunks: BTreeMap<StreamId, Chunk<V>>,
     len: usize,
@@ -33,6 +33,15 @@ pub struct IdMap<V> {
 impl<V> Default for IdMap<V> {
     fn default() -> IdMap<V> {
         IdMap { chunks: BTreeMap::new(), len: 0, heap: 0 }
+    }
+}
+
+impl<V: Clone> Clone for IdMap<V> {
+    fn clone(&self) -> IdMap<V> {
+        IdMap {
+            chunks: self.chunks.iter().map(|(&key, chunk)| (key, with_same_capacity(chunk))).collect(),
+            ..*self
+        }
     }
 }
 

@@ -22,7 +22,7 @@
 //! Not here: which node an entry is added to, and when a node is removed as a whole (`stream.rs`, `trim.rs`).
 
 use super::id::StreamId;
-use crate::footprint::{for_growth, of_vector};
+use crate::footprint::{for_growth, of_vector, with_same_capacity};
 use crate::gather::Gathering;
 use crate::listpack::{self, Item, Iter, Listpack, Pos};
 use crate::stored::{NodeBytes, Recoding, Storage};
@@ -34,12 +34,18 @@ const SAME_FIELDS: i64 = 2;
 const FIXED_PIECES: usize = 3;
 
 /// A node: its listpack, and the counts of its master entry.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Node {
     bytes: Vec<u8>,
     live: u32,
     deleted: u32,
     storage: Storage,
+}
+
+impl Clone for Node {
+    fn clone(&self) -> Node {
+        Node { bytes: with_same_capacity(&self.bytes), ..*self }
+    }
 }
 
 impl Node {

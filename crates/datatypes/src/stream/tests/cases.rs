@@ -98,3 +98,15 @@ fn ids_are_given_by_the_rules() {
     assert_eq!(add(NewId::Given(StreamId::MAX), 9), Ok((u64::MAX, u64::MAX)));
     assert_eq!(add(NewId::Auto, 9), Err(AddError::Exhausted));
 }
+
+#[test]
+fn a_copy_counts_the_memory_that_it_has() {
+    let mut stream = some_stream();
+    stream.create_group(b"g", StreamId::MIN, None);
+    let (consumer, _) = stream.group_mut(b"g").unwrap().see_consumer(b"c", 0);
+    stream.read_new(b"g", consumer, 0, false, 0, drop);
+    let mut copy = stream.clone();
+    copy.check_invariants();
+    while !copy.dismantle(1) {}
+    assert_eq!(copy.memory(), Stream::new().memory());
+}
