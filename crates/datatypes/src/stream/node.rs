@@ -16,7 +16,7 @@
 //!    the flags of the entries.
 //! 2. A deleted entry keeps its place. A node may have no live entry left: after trimming by id, if its last
 //!    entry is a deleted one that is not below the given id.
-//! 3. Live entries stand in the order of their ids.
+//! 3. Live entries stand in the order of their ids. A deleted one may be above later ones, if XSETID has gone back.
 //! 4. A node may be compressed (`stored.rs`). It has to be opened before it is changed.
 //!
 //! Not here: which node an entry is added to, and when a node is removed as a whole (`stream.rs`, `trim.rs`).

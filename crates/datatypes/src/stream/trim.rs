@@ -157,7 +157,7 @@ impl StreamLarge {
                     more
                 })
             }
-            Trim::MinId(least) => node.delete_while(master, |id, _| id < least),
+            Trim::MinId(least) => node.delete_while(master, |id, deleted| deleted || id < least),
         });
         self.counters.len -= removed;
         removed

@@ -110,3 +110,20 @@ fn a_copy_counts_the_memory_that_it_has() {
     while !copy.dismantle(1) {}
     assert_eq!(copy.memory(), Stream::new().memory());
 }
+
+fn add_all(stream: &mut Stream, numbers: &[u64]) {
+    for &number in numbers {
+        stream.add(NewId::Given(id(number)), slices(&pairs(0)), Limits::default(), 0).unwrap();
+    }
+}
+
+#[test]
+fn a_trim_passes_deleted_entries_that_are_above_later_ones() {
+    let mut stream = Stream::new();
+    add_all(&mut stream, &[1, 9]);
+    stream.delete([id(9)]);
+    stream.set_id(id(1), None, id(1)).unwrap();
+    add_all(&mut stream, &[3, 7]);
+    assert_eq!(stream.trim(Trim::MinId(id(5)), false, 0).removed, 2);
+    assert_eq!(stream.counters().first_id, id(7));
+}
