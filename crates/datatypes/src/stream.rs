@@ -12,7 +12,7 @@
 //! a stream of one entry is one node.
 //!
 //! 1. `len` is the number of live entries in all nodes. A new entry is added to the last node, or to a new one.
-//! 2. `last_id` is never below an entry, so that no id is given twice, unless XSETID says otherwise.
+//! 2. `last_id` is never below a live entry or the key of a node. No id is given twice, unless XSETID goes back.
 //! 3. `first_id` is the id of the first live entry, or 0-0 in an empty stream. `max_deleted_id` is the highest id
 //!    that XDEL removed; trimming does not change it. The lag of groups (`counters.rs`) is computed from these and
 //!    from `entries_added`.
@@ -305,7 +305,8 @@ impl StreamLarge {
         }
         assert_eq!((self.counters.len, self.node_sizes), (len, sizes));
         assert_eq!(self.counters.first_id, self.iter().next().map_or(StreamId::MIN, |entry| entry.id()));
-        assert!(below <= Some(self.counters.last_id), "an entry is above the last id");
+        let highest = below.max(self.nodes.keys().next_back().copied());
+        assert!(highest <= Some(self.counters.last_id), "an entry or a node is above the last id");
         self.groups.values().for_each(Group::check_invariants);
         let groups = self.groups.iter().map(|(name, group)| allocated(name.len()) + group.memory());
         assert_eq!(self.groups_heap, groups.sum());
@@ -401,6 +402,7 @@ impl StreamLarge {
             return Err(SetIdError::AddedBelowLength);
         }
         self.counters.last_id = id;
+        self.remove_empty_nodes_ahead();
         if let Some(entries_added) = entries_added {
             self.counters.entries_added = entries_added;
         }
@@ -444,6 +446,16 @@ impl StreamLarge {
 
     fn find_first_id(&mut self) {
         self.counters.first_id = self.iter().next().map_or(StreamId::MIN, |entry| entry.id());
+    }
+
+    /// Removes the nodes without live entries whose keys are above the last id. New entries would lie below these keys.
+    fn remove_empty_nodes_ahead(&mut self) {
+        while let Some((&master, node)) = self.nodes.last_key_value() {
+            if master <= self.counters.last_id || node.live() > 0 {
+                break;
+            }
+            self.remove_node(master);
+        }
     }
 
     fn insert_node(&mut self, master: StreamId, node: Node) {
@@ -569,6 +581,7 @@ impl StreamLarge {
         let right = counters.len == self.counters.len;
         if right {
             self.counters = counters;
+            self.remove_empty_nodes_ahead();
         }
         right
     }

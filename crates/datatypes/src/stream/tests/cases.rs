@@ -127,3 +127,21 @@ fn a_trim_passes_deleted_entries_that_are_above_later_ones() {
     assert_eq!(stream.trim(Trim::MinId(id(5)), false, 0).removed, 2);
     assert_eq!(stream.counters().first_id, id(7));
 }
+
+#[test]
+fn an_entry_is_found_after_the_last_id_went_below_an_empty_node() {
+    let mut stream = Stream::new();
+    add_all(&mut stream, &[5, 9]);
+    stream.delete([id(9)]);
+    stream.trim(Trim::MinId(id(7)), false, 0);
+    let (master, bytes) = stream.nodes().next().expect("the deleted entry keeps the node");
+    let mut loaded = Stream::new();
+    assert!(loaded.restore_node(master, bytes.to_vec()));
+    assert!(loaded.restore_counters(Counters { last_id: id(1), ..*stream.counters() }));
+    stream.set_id(id(1), None, id(1)).unwrap();
+    for mut stream in [stream, loaded] {
+        add_all(&mut stream, &[2]);
+        assert!(stream.get(id(2)).is_some());
+        stream.check_invariants();
+    }
+}
