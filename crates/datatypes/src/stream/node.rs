@@ -184,16 +184,18 @@ impl Node {
             if !wanted(entry.id, entry.deleted) {
                 break;
             }
-            next = NodeView::new(master, &self.bytes).after(&entry);
+            let len = self.bytes.len();
             if !entry.deleted {
                 self.mark(entry.flags_at);
             }
+            let view = NodeView::new(master, &self.bytes);
+            next = view.after(&if self.bytes.len() == len { entry } else { view.entry(entry.flags_at) });
         }
         self.write_counts();
         u64::from(before - self.live)
     }
 
-    /// Sets the flag of a deleted entry. The flags still take one byte, so nothing behind them moves.
+    /// Sets the flag of a deleted entry. What is behind the flags moves only if a payload had them in a longer form.
     fn mark(&mut self, flags_at: Pos) {
         let flags = number_at(Listpack::new(&self.bytes), flags_at);
         debug_assert_eq!(flags & DELETED, 0, "deleted twice");

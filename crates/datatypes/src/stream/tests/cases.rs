@@ -145,3 +145,19 @@ fn an_entry_is_found_after_the_last_id_went_below_an_empty_node() {
         stream.check_invariants();
     }
 }
+
+#[test]
+fn a_node_whose_flags_are_strings_is_trimmed() {
+    let mut stream = Stream::new();
+    add_all(&mut stream, &[1, 2, 3]);
+    let (master, bytes) = stream.nodes().next().unwrap();
+    // The master entry ends with the field and 0. The flags 2 behind it become the string "2".
+    let flags_at = bytes.windows(5).position(|bytes| bytes == b"field").unwrap() + 8;
+    let mut bytes = bytes.to_vec();
+    bytes.splice(flags_at..flags_at + 2, [0x81, b'2', 2]);
+    bytes[0] += 1;
+    let mut loaded = Stream::new();
+    assert!(loaded.restore_node(master, bytes) && loaded.restore_counters(*stream.counters()));
+    assert_eq!(loaded.trim(Trim::MaxLen(1), false, 0).removed, 2);
+    loaded.check_invariants();
+}
