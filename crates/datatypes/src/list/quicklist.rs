@@ -12,7 +12,8 @@
 //!
 //! 1. No node is empty.
 //! 2. Only an insertion into a full node joins neighbours; removals leave small nodes.
-//! 3. A replacement stays in its node and may make it larger than the limit.
+//! 3. A replacement stays in its node and may make it larger than the limit, up to [`MOST_REPLACED`]. Beyond that, the
+//!    new element gets a node of its own.
 
 use super::node::Node;
 use super::tree::Tree;
@@ -22,6 +23,9 @@ use crate::gather::Gathering;
 use crate::listpack::{Item, Listpack, Pos};
 use crate::stored::{NodeBytes, Nodes, Recoding, Storage};
 use compression::{Compressor, Savings};
+
+/// The bytes to which replacements may let a node grow: twice the highest limit. Each change of a node moves its bytes.
+const MOST_REPLACED: usize = 128 << 10;
 
 /// The contents of a node, for code that writes them out.
 #[derive(Clone, Copy, Debug)]
@@ -192,8 +196,11 @@ impl Quicklist {
         if is_plain {
             self.insert(ordinal, pos, value, End::Back, limits);
             self.tree.remove(ordinal);
-        } else if limits.is_plain(value) {
-            self.insert(ordinal, pos, value, End::Back, limits);
+        } else if limits.is_plain(value) || self.node(ordinal).len() + value.len() > MOST_REPLACED {
+            if let Some(next) = self.node(ordinal).contents().next(pos, End::Back) {
+                self.split(ordinal, next);
+            }
+            self.tree.insert(ordinal + 1, Node::of(value, limits));
             self.remove_from_node(ordinal, offset, 1);
         } else {
             self.tree.update(ordinal, |node| node.replace(pos, value));
@@ -346,8 +353,7 @@ impl Quicklist {
             End::Front => pos,
             End::Back => self.node(ordinal).contents().next(pos, toward).expect("it is not the last"),
         };
-        let tail = self.tree.update(ordinal, |node| node.split_off(from));
-        self.tree.insert(ordinal + 1, tail);
+        self.split(ordinal, from);
         if limits.is_plain(value) {
             self.tree.insert(ordinal + 1, Node::of(value, limits));
             return;
@@ -360,6 +366,12 @@ impl Quicklist {
         };
         self.tree.update(other, |node| node.push(value, toward.opposite(), 0));
         self.join_around(pivot, limits);
+    }
+
+    /// Moves the elements of a node from a place on to a new node behind it.
+    fn split(&mut self, ordinal: usize, from: Pos) {
+        let tail = self.tree.update(ordinal, |node| node.split_off(from));
+        self.tree.insert(ordinal + 1, tail);
     }
 
     /// Joins small nodes: the two before `center`, the two behind it, and then `center` with its neighbours.

@@ -224,3 +224,19 @@ fn memory_of(list: &List) -> usize {
     let List::Large(list) = list else { panic!("not large") };
     list.memory()
 }
+
+#[test]
+fn replacing_placeholders_makes_no_huge_node() {
+    let (limits, value) = (Limits::default(), |index: i64| vec![index as u8; 20_000]);
+    for step in [1, 77, 199] {
+        let mut list = List::new();
+        (0..200).for_each(|_| push(&mut list, "", End::Back, &limits));
+        (0..200)
+            .map(|nth| nth * step % 200)
+            .for_each(|index| assert!(list.set(index, &value(index), &limits)));
+        list.as_ref().check_invariants();
+        assert!((0..200).all(|index| list.as_ref().get(index).unwrap().item().is(&value(index))));
+        let List::Large(large) = &list else { panic!("not large") };
+        assert!(large.nodes_from(0).all(|node| node.bytes.len() < 150_000));
+    }
+}
