@@ -168,11 +168,3 @@ pub trait Nodes {
         self.compress_ends(&Recoding::new(1, false, Effort::Thorough), &mut Compressor::default(), u64::MAX);
     }
 }
-
-/// Returns a compressor that takes every node.
-#[cfg(test)]
-pub(crate) fn forced() -> Compressor {
-    let mut compressor = Compressor::default();
-    compressor.is_forced = true;
-    compressor
-}

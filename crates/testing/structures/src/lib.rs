@@ -38,15 +38,19 @@ macro_rules! structures {
 }
 
 mod dict;
+mod hash;
 mod list;
 mod listpack;
 mod set;
 mod sorted_set;
+mod stream;
 
 structures! {
     dict: 100,
+    hash: 100,
     list: 200,
     listpack: 100,
     set: 200,
     sorted_set: 200,
+    stream: 300,
 }
