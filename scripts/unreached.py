@@ -168,7 +168,8 @@ def main() -> None:
                 totals[kind] += 1
                 print(source.describe(span, kind))
         if not totals["regions"]:
-            sys.exit(f"None of these tests is linked with the crate {crate}.")
+            print(f"None of these tests is linked with the crate {crate}, so nothing is known of it.")
+            continue
         table.append([crate, *(str(totals[column]) for column in table[0][1:])])
     print()
     for name, *figures in table:
