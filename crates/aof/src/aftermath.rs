@@ -107,7 +107,7 @@ impl Aftermath {
 
     /// Reads more of the run.
     fn follow(&mut self, bytes: &[u8]) {
-        let Some(run) = &mut self.run else { return };
+        let run = self.run.as_mut().expect("the caller has seen a run");
         let left = usize::try_from(run.end - self.at).unwrap_or(usize::MAX);
         let bytes = &bytes[..bytes.len().min(left)];
         run.reader.feed(bytes);

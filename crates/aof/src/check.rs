@@ -136,9 +136,8 @@ impl Check {
     }
 
     fn end_file(&mut self, survey: Option<Survey>, after: Vec<Valid>) {
-        if let Some(name) = self.names.pop_front() {
-            self.reports.push(FileReport { name, is_last: self.names.is_empty(), survey, after });
-        }
+        let name = self.names.pop_front().expect("`poll_read` has asked for this file");
+        self.reports.push(FileReport { name, is_last: self.names.is_empty(), survey, after });
         self.step = Step::Survey(Box::default(), 0);
     }
 

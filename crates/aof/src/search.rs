@@ -114,7 +114,7 @@ impl Search {
             if candidate.end > self.at {
                 break;
             }
-            let Some(Reverse(candidate)) = self.candidates.pop() else { break };
+            let Reverse(candidate) = self.candidates.pop().expect("it was just seen");
             if candidate.expected == self.checksum {
                 self.add(&candidate);
             }

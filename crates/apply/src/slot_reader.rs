@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn only_writes_to_the_slots_pass_with_their_databases() {
         let stream = "SELECT 0, SET b 1, MULTI, SELECT 2, INCR a, SPUBLISH a m, XGROUP DESTROY {a}s g, SELECT 1, DEL b, EXEC, \
-                      FUNCTION FLUSH, SELECT 0, DEL a {a}b";
+                      FUNCTION FLUSH, NONSENSE a, DBSIZE, SELECT 0, DEL a {a}b";
         let passed = commands("SELECT 2, INCR a, XGROUP DESTROY {a}s g, SELECT 0, DEL a {a}b");
         assert!([1, 7, 1000].into_iter().all(|piece| read(stream, piece).as_ref() == Ok(&passed)));
     }

@@ -7,7 +7,7 @@ use node::{FromControl, Ran, Random, ToControl, ToReplication};
 use slot::Homes;
 use std::sync::Arc;
 
-fn rules(cores: u8) -> Rules {
+pub fn rules(cores: u8) -> Rules {
     Rules { cores, databases: 16, skips: false }
 }
 
@@ -16,7 +16,7 @@ fn skipping(cores: u8) -> Rules {
 }
 
 /// Does what the applier asks, some of it later. Returns how many errands that were.
-fn work(node: &mut Node, applier: &mut Applier, acknowledged: &mut Vec<u64>) -> usize {
+pub fn work(node: &mut Node, applier: &mut Applier, acknowledged: &mut Vec<u64>) -> usize {
     let mut errands = 0;
     while let Some(step) = applier.poll_step() {
         match step {
@@ -36,7 +36,7 @@ fn work(node: &mut Node, applier: &mut Applier, acknowledged: &mut Vec<u64>) -> 
     errands
 }
 
-fn write(stream: &mut Vec<u8>, words: &[&str]) {
+pub fn write(stream: &mut Vec<u8>, words: &[&str]) {
     commands::write_command(stream, words);
 }
 

@@ -284,3 +284,91 @@ fn the_beginning_of_a_file_has_its_facts() {
     }
     assert_eq!(Facts::read(|| Ok::<_, ()>(Vec::new())), Ok(Facts::default()));
 }
+
+#[test]
+fn a_load_replaces_the_keys_that_are_to_go() {
+    for format in FORMATS {
+        let (mut node, value) = (Node::new(2), "v".repeat(1000));
+        node.ask(0, &["MSET", "a", "old", "b", "old"]);
+        // Each core gets several parts, and only its first one removes keys.
+        let keys: Vec<String> = (0..3000).map(|number| format!("{number}{value}")).collect();
+        let payload = file_of(format, keys.iter().map(|key| (0, key.as_str(), "v", None)));
+        load_beside(KeysHere::Go, &mut node, 1, &payload, 4096).expect("a whole file");
+        assert_eq!(
+            (node.ask(0, &["EXISTS", "a", "b"]), node.ask(0, &["DBSIZE"])),
+            (":0\r\n".into(), ":3000\r\n".into())
+        );
+    }
+}
+
+#[test]
+fn a_file_tells_of_indexes_imports_and_a_repair_in_pieces_of_any_size() {
+    let (name, slots) = ("n".repeat(migration::NAME_LEN), [slot::slot_of(b"a")].into_iter().collect());
+    let ranges = migration::SlotRanges::from_set(&slots);
+    let mut imports = Facts::default().imports;
+    for name in [name.clone(), "e".repeat(migration::NAME_LEN), "too short".into()] {
+        imports.note(Some(&migration::Step::Establish { source: ID.into(), name, ranges: ranges.clone() }));
+    }
+    let ended = "e".repeat(migration::NAME_LEN);
+    imports.note(Some(&migration::Step::Finish { name: ended, has_succeeded: true, message: String::new() }));
+    assert!(imports.iter().eq([(name.as_str(), &ranges)]));
+    for format in FORMATS {
+        let (mut payload, mut frame) = (Vec::new(), FileWriter::new(format).without_checksum());
+        frame.begin(&ORIGIN, 16, std::iter::empty(), vec![b"*definition".to_vec()], &mut payload);
+        if let FileWriter::Rdb(writer) = &mut frame {
+            writer.imports(&imports.for_file(), &mut payload);
+            writer.repaired(&mut payload);
+        }
+        frame.end(&mut payload);
+        let facts = load(&mut Node::new(1), 1, &payload, 1).expect("a whole file");
+        assert_eq!(facts.indexes, [b"*definition"]);
+        assert_eq!([facts.imports == imports, facts.is_repaired], [!facts.is_native; 2]);
+    }
+    let given_up = migration::Step::Finish { name, has_succeeded: false, message: "why".into() };
+    assert_eq!((imports.give_up("why"), imports.iter().count()), (vec![given_up], 0));
+}
+
+#[test]
+fn a_migration_of_redis_is_noticed() {
+    for (task, are_used) in [(&b"\x00"[..], false), (b"\x01t", true)] {
+        let payload = [b"REDIS0012\xfa\x10cluster-asm-task", task, b"\xff\0\0\0\0\0\0\0\0"].concat();
+        assert_eq!(
+            load(&mut Node::new(1), 1, &payload, 100).expect("a whole file").imports.are_used,
+            are_used
+        );
+    }
+}
+
+#[test]
+fn a_value_of_an_unknown_module_is_left_out_only_on_request() {
+    let payload =
+        b"REDIS0011\x07\x01m\x81\x00\x01\x02\x03\x04\x05\x06\x07\x00\x00\x01k\x01v\xff\0\0\0\0\0\0\0\0";
+    let loader = || Loader::new(1, 1, KeysHere::Stay);
+    assert!(loader().handle_bytes(payload).is_err());
+    let mut loader = loader().leave_out(Default::default());
+    loader.handle_bytes(payload).expect("the rest is whole");
+    assert_eq!((loader.keys(), loader.position(), loader.is_read()), (1, payload.len() as u64, true));
+}
+
+#[test]
+fn a_load_takes_no_answer_of_another_one_and_is_abandoned_once() {
+    let mut node = Node::new(1);
+    let [mut earlier, mut later] = [1, 2].map(|number| Loader::new(number, 1, KeysHere::Stay));
+    for loader in [&mut earlier, &mut later] {
+        loader.abandon();
+        loader.abandon();
+    }
+    let (core, part) = earlier.poll_part().expect("a last part");
+    assert!(earlier.poll_part().is_none());
+    node.control(core, FromControl::Load(Box::new(part)));
+    node.settle();
+    let loaded = |(_, told)| {
+        if let ToControl::Replication(ToReplication::Loaded(loaded)) = told {
+            Some(loaded)
+        } else {
+            None
+        }
+    };
+    later.handle_loaded(node.told.drain(..).find_map(loaded).expect("an answer")).expect("it is passed over");
+    assert!(!later.is_over());
+}

@@ -5,4 +5,5 @@ mod harness;
 
 mod apply;
 mod load;
+mod rare_commands;
 mod snapshot;

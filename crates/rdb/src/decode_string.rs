@@ -50,9 +50,7 @@ impl LongString {
 
     /// Reads a piece. Returns the string if that was the last.
     pub(crate) fn advance(&mut self, input: &mut Reader<'_>) -> Result<Option<Vec<u8>>, Corrupt> {
-        if self.left > 0 {
-            self.read(input)?;
-        }
+        self.read(input)?;
         if self.left > 0 {
             return Ok(None);
         }

@@ -14,15 +14,13 @@ pub(crate) fn part(kind: u8, part: StreamPart<'_>, writer: &mut Writer, into: &m
             writer.string(bytes, into);
         }
         StreamPart::EndOfNodes(stream) => {
-            counters(kind, stream, into);
+            counters(stream, into);
             write::length(stream.groups().len() as u64, into);
         }
         StreamPart::Group(name, group) => {
             writer.string(name, into);
             id(group.last_id(), into);
-            if kind != kind::STREAM {
-                write::length(group.entries_read().unwrap_or(UNKNOWN_READ), into);
-            }
+            write::length(group.entries_read().unwrap_or(UNKNOWN_READ), into);
             write::length(group.pending_len() as u64, into);
         }
         StreamPart::PendingOfGroup(delivery) => {
@@ -65,13 +63,11 @@ fn id(id: StreamId, into: &mut Vec<u8>) {
     write::length(id.seq, into);
 }
 
-fn counters(kind: u8, stream: &StreamLarge, into: &mut Vec<u8>) {
+fn counters(stream: &StreamLarge, into: &mut Vec<u8>) {
     let counters = stream.counters();
     write::length(counters.len, into);
     id(counters.last_id, into);
-    if kind != kind::STREAM {
-        id(counters.first_id, into);
-        id(counters.max_deleted_id, into);
-        write::length(counters.entries_added, into);
-    }
+    id(counters.first_id, into);
+    id(counters.max_deleted_id, into);
+    write::length(counters.entries_added, into);
 }

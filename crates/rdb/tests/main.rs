@@ -7,6 +7,7 @@ mod support;
 mod file;
 mod mutated;
 mod newer;
+mod rare_forms;
 mod redis;
 mod round_trip;
 mod samples;

@@ -154,3 +154,78 @@ fn the_buffer_of_a_failed_disk_is_bounded() {
     aof.handle_stream(Appended::Bytes(&bytes));
     assert!(!aof.is_behind(usize::MAX) && aof.is_missed());
 }
+
+/// Returns the bodies of the next batch, with their offsets.
+fn bodies(aof: &mut Appender) -> Vec<(Vec<u8>, u64)> {
+    let records = aof.poll_batch(false, true).map(|batch| batch.records).unwrap_or_default();
+    let body = |record| if let Record::Body(bytes, offset) = record { Some((bytes, offset)) } else { None };
+    records.into_iter().filter_map(body).collect()
+}
+
+#[test]
+fn a_frame_has_no_part_of_a_change_and_ends_when_it_is_large() {
+    let mut aof = Appender::complete(0);
+    change(&mut aof, 1);
+    bodies(&mut aof);
+    change(&mut aof, 2);
+    aof.handle_stream(Appended::Bytes(b"half"));
+    aof.handle_stream(Appended::Partial);
+    aof.handle_stream(Appended::Offset(3));
+    assert_eq!(bodies(&mut aof), [(b"x".to_vec(), 2)]);
+    assert_eq!(bodies(&mut aof), []);
+    aof.handle_stream(Appended::Bytes(&vec![b'y'; 1 << 20]));
+    change(&mut aof, 4);
+    change(&mut aof, 5);
+    let lengths: Vec<_> = bodies(&mut aof).into_iter().map(|(bytes, offset)| (bytes.len(), offset)).collect();
+    assert_eq!(lengths, [(4 + (1 << 20) + 1, 4), (1, 5)]);
+}
+
+#[test]
+fn an_offset_without_changes_is_written_only_to_a_complete_aof() {
+    for (mut aof, frames) in [(Appender::complete(0), 1), (Appender::wanted(false), 0)] {
+        aof.handle_stream(Appended::Offset(0));
+        aof.handle_stream(Appended::Offset(14));
+        assert_eq!(bodies(&mut aof), vec![(Vec::new(), 14); frames]);
+    }
+}
+
+#[test]
+fn an_fsync_that_is_asked_for_needs_no_further_change() {
+    let mut aof = Appender::complete(0);
+    change(&mut aof, 1);
+    write(&mut aof, false);
+    assert!(aof.is_settled() && aof.has_all_data());
+    aof.sync();
+    assert!(aof.is_urgent() && !aof.is_settled());
+    let batch = aof.poll_batch(true, false).expect("an fsync");
+    assert!(batch.records.is_empty() && batch.tells_of_sync && !batch.is_plain());
+    aof.handle_written(batch.covered, true);
+    assert_eq!((aof.fsynced().offset, aof.is_settled()), (1, true));
+}
+
+#[test]
+fn a_write_from_before_a_new_beginning_counts_for_nothing() {
+    let mut aof = Appender::complete(0);
+    change(&mut aof, 7);
+    let old = aof.poll_batch(true, false).expect("a change").covered;
+    aof.begin_anew();
+    cut(&mut aof, 1);
+    assert!(aof.changes_files());
+    aof.handle_rewritten(0);
+    aof.handle_written(old, true);
+    assert_eq!(numbers(&aof), (0, 0));
+}
+
+#[test]
+fn a_new_history_is_named_between_its_frames() {
+    let mut aof = Appender::complete(0);
+    change(&mut aof, 1);
+    aof.handle_stream(Appended::Renamed(ReplicationId::NONE, 1));
+    change(&mut aof, 2);
+    let mut batch = aof.poll_batch(false, false).expect("changes");
+    assert!(!batch.is_plain());
+    assert!(matches!(
+        batch.records.make_contiguous(),
+        [Record::Body(_, 1), Record::History(_, 1), Record::Body(_, 2)]
+    ));
+}

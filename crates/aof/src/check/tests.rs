@@ -142,3 +142,46 @@ fn a_file_full_of_beginnings_takes_no_longer() {
     let report = run(Check::file(b"f"), &[("f", &file)], 4096).remove(0);
     assert_eq!(report.after, []);
 }
+
+#[test]
+fn rare_damage_is_found_where_its_unit_begins() {
+    let (good, multi) = (command(&["INCR", "a"]), command(&["MULTI"]));
+    let (mut half_in_frame, mut id) = (Vec::new(), Vec::new());
+    append(&good[..good.len() - 3], 1, 0, &mut half_in_frame);
+    append_id(ReplicationId::NONE, 0, &mut id);
+    for (damaged, found) in [
+        (half_in_frame, Found::Body),
+        ([&multi[..], &good, &id].concat(), Found::OpenTransaction),
+        (format!("*{}\r\n", "9".repeat(30)).into_bytes(), Found::Count),
+    ] {
+        let survey = check_file(&[&good[..], &damaged, &good].concat()).survey.unwrap();
+        assert_eq!(
+            (survey.valid, survey.damage.map(|damage| damage.found)),
+            (good.len() as u64, Some(found))
+        );
+    }
+}
+
+#[test]
+fn comments_in_a_transaction_are_left_out_of_its_commands() {
+    let [multi, write, exec] = [&["MULTI"][..], &["INCR", "a"], &["EXEC"]].map(command);
+    let mut reader = crate::Reader::new();
+    reader.feed(&[&multi[..], b"#TS:1\r\n#TS:2\r\n", &write, b"#TS:3\r\n", &exec].concat());
+    let Some(crate::Piece::Commands { bytes, .. }) = reader.next_piece() else { panic!("no commands") };
+    assert_eq!(bytes, [multi, write, exec].concat());
+}
+
+#[test]
+fn a_file_that_is_cut_while_it_is_checked_ends_the_check() {
+    let good = command(&["INCR", "a"]);
+    let file = [&good[..], b"damage\r\n", &good, &good].concat();
+    let (mut check, mut length) = (Check::file(b"f"), file.len());
+    while let Some(Read { offset, .. }) = check.poll_read() {
+        let rest = &file[length.min(offset as usize)..length];
+        check.handle_bytes(rest);
+        if rest.is_empty() {
+            length = file.len() - good.len();
+        }
+    }
+    assert_eq!(check.finish()[0].after.iter().map(|valid| valid.commands).sum::<u64>(), 1);
+}

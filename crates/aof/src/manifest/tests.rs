@@ -141,3 +141,20 @@ proptest! {
         prop_assert_eq!(read.to_text(), manifest.to_text());
     }
 }
+
+#[test]
+fn lines_that_redis_would_misread_are_refused() {
+    assert_eq!(refused(&format!("#{}\n", "x".repeat(LONGEST_LINE))), (1, Reason::LongLine));
+    assert_eq!(refused("file \"\" seq 1 type b\n"), (1, Reason::Format));
+    assert!(Manifest::parse(b"it's", b"file it's\" seq 1 type b\n").is_err());
+}
+
+#[test]
+fn a_name_that_the_manifest_lacks_changes_nothing() {
+    let mut manifest = Manifest::parse(PREFIX, b"file a seq 1 type b\n").unwrap();
+    assert!(!manifest.needs_upgrade(false), "its base is not the file of an old Redis");
+    manifest.begin_increment();
+    let before = text(&manifest);
+    manifest.end_with(b"other");
+    assert_eq!(text(&manifest), before);
+}

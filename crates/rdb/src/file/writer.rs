@@ -5,9 +5,6 @@ use crate::crc64::Checksum;
 use crate::write::{self, Writer};
 use crate::FIRST_VALKEY_VERSION;
 
-/// The version of Redis 7.0, the first with functions.
-const WITH_FUNCTIONS: u16 = 10;
-
 /// Facts about the file that stand at its beginning.
 #[derive(Clone, Copy, Debug)]
 pub struct Origin<'a> {
@@ -48,7 +45,7 @@ pub struct FileWriter {
 }
 
 impl FileWriter {
-    /// Returns a writer for readers of this version.
+    /// Returns a writer for readers of this version, which is at least 10.
     pub fn new(version: u16) -> FileWriter {
         FileWriter { version, checksum: Checksum::new(), has_checksum: true }
     }
@@ -111,13 +108,10 @@ impl FileWriter {
         self.checksum.update(&into[start..]);
     }
 
-    /// Appends libraries of functions, given as their codes, if readers of this version know them. They stand before the
-    /// first part.
+    /// Appends libraries of functions, given as their codes. They stand before the first part.
     pub fn functions<'a>(&mut self, codes: impl Iterator<Item = &'a [u8]>, into: &mut Vec<u8>) {
         let start = into.len();
-        if self.version >= WITH_FUNCTIONS {
-            codes.for_each(|code| write_function(code, into));
-        }
+        codes.for_each(|code| write_function(code, into));
         self.checksum.update(&into[start..]);
     }
 
