@@ -34,7 +34,7 @@ mod standing;
 pub mod summary;
 #[cfg(test)]
 mod testing;
-mod text;
+pub mod text;
 pub mod timeline;
 
 pub use replies::{call, Answer, Call, Command, Gap};

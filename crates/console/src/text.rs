@@ -18,11 +18,16 @@ pub fn printable_lines(bytes: &[u8]) -> String {
     escaped(bytes, &['\n', '\t'])
 }
 
+/// Does the same as [`printable`] for a message, which is not cut. Its backslashes stay, because it may have printable names.
+pub fn printable_message(message: impl std::fmt::Display) -> String {
+    escaped(message.to_string().as_bytes(), &['\\'])
+}
+
 fn escaped(bytes: &[u8], kept: &[char]) -> String {
     let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
-            match character == '\\' || is_invisible(character) && !kept.contains(&character) {
+            match (character == '\\' || is_invisible(character)) && !kept.contains(&character) {
                 true => escape(character.encode_utf8(&mut [0; 4]).as_bytes(), &mut text),
                 false => text.push(character),
             }
@@ -53,5 +58,6 @@ mod tests {
         assert_eq!(printable(b"a\r\n\0\xff\\xff"), r"a\r\n\x00\xff\\xff");
         assert_eq!(printable("a\u{202e}b".as_bytes()), r"a\xe2\x80\xaeb");
         assert_eq!(printable(&[b'x'; 1000]), "x".repeat(LONGEST) + "…");
+        assert_eq!(printable_message(format!("{}\n\u{9b}", printable(b"\x1b"))), r"\x1b\n\xc2\x9b");
     }
 }

@@ -86,7 +86,7 @@ pub fn run(args: Vec<OsString>) -> ExitCode {
             eprintln!("{why}");
             Ok(ExitCode::FAILURE)
         }
-        Request::Own => own(args),
+        Request::Own => own(args).map_err(|error| tools::terminal::printable_text(error).into()),
         Request::Node => node(&args),
     };
     result.unwrap_or_else(|error| {

@@ -14,17 +14,20 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
+use tools::terminal::{say, say_lines};
 
 /// Prints whether the file is valid, and its risks. Only a file that a node would refuse is a failure.
 pub fn run(file: &Path, sources: &mut dyn Sources) -> ExitCode {
     match load(file, sources) {
         Ok(warnings) => {
-            println!("{}: the configuration is valid", file.display());
-            warnings.iter().for_each(|text| println!("  warning: {}", text.trim_start_matches("WARNING: ")));
+            say(format!("{}: the configuration is valid", file.display()));
+            warnings
+                .iter()
+                .for_each(|text| say(format!("  warning: {}", text.trim_start_matches("WARNING: "))));
             ExitCode::SUCCESS
         }
         Err(why) => {
-            println!("{}: INVALID: {why}", file.display());
+            say_lines(format!("{}: INVALID: {why}", file.display()));
             ExitCode::FAILURE
         }
     }

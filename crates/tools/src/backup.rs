@@ -27,6 +27,7 @@ use crate::members::{ask_all, connect_any, Primary};
 use crate::output::{create, new_path, sync_directory_of, with_ending};
 use crate::progress::Progress;
 use crate::snapshot::{Snapshot, CANCELLED};
+use crate::terminal::{printable_message, say, warn};
 use manifest::{BackupFile, Manifest};
 use moves::Moves;
 use remote::Remote;
@@ -81,7 +82,7 @@ fn finish_directory(
     partial: &Path,
     to: &Path,
     written: Result<Manifest, Box<dyn Error>>,
-) -> Result<(), Box<dyn Error>> {
+) -> Result<Manifest, Box<dyn Error>> {
     if written.is_err() {
         let _ = fs::remove_dir_all(partial);
     }
@@ -95,8 +96,8 @@ fn finish_directory(
     })?;
     sync_directory_of(to)?;
     let (keys, bytes) = manifest.totals();
-    println!("{}: {} files, {keys} keys, {bytes} bytes.", to.display(), manifest.files.len());
-    Ok(())
+    say(format!("{}: {} files, {keys} keys, {bytes} bytes.", to.display(), manifest.files.len()));
+    Ok(manifest)
 }
 
 /// Makes an empty directory that only its owner can read, and locks it.
@@ -116,10 +117,20 @@ fn begin_directory(path: &Path) -> Result<File, Box<dyn Error>> {
         }
         Err(TryLockError::Error(error)) => return Err(failed(error).into()),
     }
-    for entry in fs::read_dir(path).map_err(failed)? {
-        fs::remove_file(entry?.path())?;
+    let files = fs::read_dir(path).map_err(failed)?.map(|entry| entry.map(|entry| entry.path()));
+    let files = files.collect::<Result<Vec<_>, _>>().map_err(failed)?;
+    if let Some(other) = files.iter().find(|file| !is_of_backup(file)) {
+        return Err(format!("{} is no file of a backup. Move it away.", other.display()).into());
     }
+    files.iter().try_for_each(fs::remove_file)?;
     Ok(lock)
+}
+
+/// Returns whether a file has a name that backups give: that of the manifest, or one of [`file_name`].
+fn is_of_backup(file: &Path) -> bool {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let number = name.strip_suffix(".rdb").and_then(|stem| stem.rsplit_once('-'));
+    name == manifest::NAME || number.is_some_and(|(_, number)| number.parse::<u16>().is_ok())
 }
 
 /// Writes all files of the backup into a directory.
@@ -127,7 +138,7 @@ fn write(options: &Options, login: &Login, directory: &Path) -> Result<Manifest,
     let began = SystemTime::now();
     let mut seed = connect_any(&options.from, login)?;
     let before = ask_all(&mut seed, login)?;
-    let is_cluster = before.is_some();
+    let members = before.iter().flatten().flat_map(Primary::members).map(str::to_owned).collect();
     let files = match before {
         Some(before) => {
             take_all(directory, login, before, || Ok(ask_all(&mut seed, login)?.unwrap_or_default()))?
@@ -146,7 +157,7 @@ fn write(options: &Options, login: &Login, directory: &Path) -> Result<Manifest,
             take_all(directory, login, vec![alone.clone()], || Ok(vec![alone.clone()]))?
         }
     };
-    let manifest = Manifest::new(began, is_cluster, files);
+    let manifest = Manifest::new(began, members, files);
     manifest.save(directory)?;
     Ok(manifest)
 }
@@ -250,10 +261,10 @@ impl Taker<'_> {
         let place = (snapshot.began, snapshot.replication_id.clone(), snapshot.offset);
         let received = snapshot.write_to(&mut file, &bar, self.is_cancelled)?;
         if !received.left_out.is_empty() {
-            eprintln!(
+            warn(format!(
                 "{address}: the file is complete, but `ringslot restore` cannot write all of it: {}",
-                received.left_out
-            );
+                printable_message(&received.left_out)
+            ));
         }
         Ok(BackupFile::new(name, primary, place, received))
     }

@@ -22,6 +22,7 @@ mod targets;
 
 use crate::backup::manifest::Manifest;
 use crate::progress::Progress;
+use crate::terminal::{say, warn};
 use examined::Examined;
 use repair::RepairOptions;
 use std::error::Error;
@@ -65,7 +66,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         }
         (_, Some(backup)) => (Vec::new(), Some(backup)),
         (Err(why), None) => {
-            eprintln!("{why}");
+            warn(why);
             return Ok(ExitCode::from(NOTHING_TO_CHECK));
         }
     };
@@ -73,12 +74,20 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     let repair = options.repair.then_some(RepairOptions { asks: !options.yes, cuts: options.cut });
     let mut is_good = true;
     for target in &targets {
-        is_good &= check(target, repair.as_ref(), &progress)?;
+        is_good &= check(target, repair.as_ref(), &progress)? == Verdict::Good;
     }
-    if let Some(manifest) = backup {
-        is_good &= backup::check(&manifest, &progress, |file| {
-            check(&Target::File(file.to_owned()), repair.as_ref(), &progress)
-        })?;
+    match backup {
+        Some(manifest) => {
+            is_good &= backup::check(&manifest, &progress, |file| {
+                Ok(check(&Target::File(file.to_owned()), repair.as_ref(), &progress)? != Verdict::Damaged)
+            })?
+        }
+        // These may be the files of a node that runs, so they are not repaired.
+        None => {
+            for other in targets::others(&options.path, &targets)? {
+                is_good &= check(&other, None, &progress)? == Verdict::Good;
+            }
+        }
     }
     Ok(if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -86,44 +95,67 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
 /// Checks the backup with this manifest, and prints a report. Returns whether it is whole.
 pub(crate) fn check_backup(manifest: &std::path::Path) -> Result<bool, Box<dyn Error>> {
     let progress = Progress::default();
-    backup::check(manifest, &progress, |file| check(&Target::File(file.to_owned()), None, &progress))
+    backup::check(manifest, &progress, |file| {
+        Ok(check(&Target::File(file.to_owned()), None, &progress)? != Verdict::Damaged)
+    })
 }
 
-/// Checks a target, and repairs it if that is wanted. Returns whether it is good.
+/// What a check has found, after any repair.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Good,
+    /// The files are whole, as those of a backup have to be. But a Ringslot node refuses them, because it lacks a type or a command.
+    Foreign,
+    Damaged,
+}
+
+impl Verdict {
+    fn good_if(is_good: bool) -> Verdict {
+        if is_good {
+            Verdict::Good
+        } else {
+            Verdict::Damaged
+        }
+    }
+}
+
+/// Checks a target, and repairs it if that is wanted.
 fn check(
     target: &Target,
     repair: Option<&RepairOptions>,
     progress: &Progress,
-) -> Result<bool, Box<dyn Error>> {
+) -> Result<Verdict, Box<dyn Error>> {
     if let Some(snapshot) = native::find(target)? {
-        let is_good = native::check(&snapshot, repair, progress)?;
-        if matches!(target, Target::Journal(_)) {
-            println!(
-                "{}: not checked, because it begins with a native snapshot. A node writes it anew when it starts.",
-                target.path().display()
-            );
+        let mut is_good = native::check(&snapshot, repair, progress)?;
+        // A repair of these would have to change the manifest.
+        for increment in target.increments()? {
+            is_good &= check(&increment, None, progress)? == Verdict::Good;
         }
-        return Ok(is_good);
+        return Ok(Verdict::good_if(is_good));
     }
     let examined = match examined::examine(target, progress)? {
         Ok(examined) => examined,
         Err(why) => {
-            println!("{}: DAMAGED: {why}", target.path().display());
-            return Ok(false);
+            say(format!("{}: DAMAGED: {why}", target.path().display()));
+            return Ok(Verdict::Damaged);
         }
     };
-    examined.iter().for_each(|file| print!("{}", file.report()));
+    examined.iter().flat_map(Examined::report).for_each(say);
     let Some(first) = examined.iter().find(|file| file.is_damaged()) else {
-        return Ok(examined.iter().all(Examined::can_be_applied));
+        return Ok(if examined.iter().all(Examined::can_be_loaded) {
+            Verdict::Good
+        } else {
+            Verdict::Foreign
+        });
     };
-    let Some(repair) = repair else { return Ok(false) };
+    let Some(repair) = repair else { return Ok(Verdict::Damaged) };
     // A repair can give up the files that follow, so each is decided upon when those before it are good.
     if !repair::repair(target, first, repair)? {
-        return Ok(false);
+        return Ok(Verdict::Damaged);
     }
     match Examined::is_rdb(first) {
         // The file itself stays as it is.
-        true => Ok(examined.iter().filter(|file| file.is_damaged()).count() == 1),
+        true => Ok(Verdict::good_if(examined.iter().filter(|file| file.is_damaged()).count() == 1)),
         false => check(target, Some(repair), progress),
     }
 }

@@ -1,4 +1,7 @@
 //! `ringslot export`: a snapshot of a running node as an RDB file.
+//!
+//! The file has the oldest version from 11 on that holds all data. A version that the user names has to hold it, too, unless the
+//! user allows the loss.
 
 mod warnings;
 
@@ -9,6 +12,7 @@ use crate::output::{create, new_path, sync_directory_of, with_ending};
 use crate::progress::Progress;
 use crate::rdb_writer::RdbWriter;
 use crate::snapshot::{Received, Snapshot};
+use crate::terminal::{printable_message, quoted, say, say_lines};
 use rdb::file::{header, ARRAYS, FIELD_EXPIRY};
 use rdb::FIRST_VALKEY_VERSION;
 use slot::SLOT_COUNT;
@@ -19,6 +23,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::AtomicBool;
 use warnings::Warnings;
+
+/// The version of a file whose data needs no later one.
+const USUAL_VERSION: u16 = 11;
 
 /// Options of `ringslot export`.
 #[derive(Debug, clap::Args)]
@@ -31,9 +38,12 @@ pub struct Options {
     to: PathBuf,
     /// The RDB version: Redis 7.0 loads 10, Redis 7.2 and Valkey 8 load 11, Redis 7.4 loads 12,
     /// Redis 8.6 loads 13, Redis 8.8 loads 14, Valkey 9 loads 80 (or "valkey"). Only 12 and above have the TTLs of
-    /// hash fields, and only 13 and 14 the idempotent producers of streams
-    #[arg(long, default_value_t = 11, value_parser = parse_version)]
-    rdb_version: u16,
+    /// hash fields, and only 13 and 14 the idempotent producers of streams [default: 11, or the oldest one that holds the data]
+    #[arg(long, value_parser = parse_version)]
+    rdb_version: Option<u16>,
+    /// Leave out the TTLs of hash fields and the producers of streams if that version cannot hold them
+    #[arg(long, requires = "rdb_version")]
+    allow_loss: bool,
     #[command(flatten)]
     access: Access,
 }
@@ -69,8 +79,8 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     let text = result?;
     fs::rename(&partial, &to)?;
     sync_directory_of(&to)?;
-    print!("{}: {text}", to.display());
-    shard.iter().for_each(|shard| println!("{shard}"));
+    say_lines(format!("{}: {text}", to.display()));
+    shard.iter().for_each(say);
     Ok(ExitCode::SUCCESS)
 }
 
@@ -97,27 +107,69 @@ fn fetch(options: &Options, login: &Login, partial: &Path) -> Result<String, Box
     let bar = progress.bytes(&options.from.to_string(), None);
     let snapshot = Snapshot::begin(&options.from, login, &never)?;
     let received = snapshot.write_to(&mut create(partial)?, &bar, &never)?;
-    let Received { header: sent, bytes, keys, .. } = &received;
-    let version = options.rdb_version;
-    // A snapshot of Ringslot says version 12, and may have streams of version 13.
-    let may_be_newer =
-        version == FIELD_EXPIRY && *sent == header(FIELD_EXPIRY) && received.left_out.is_empty();
-    if is_loaded_by(sent, version) && !may_be_newer {
-        let warnings = read(partial, version, &received, &progress, &mut |_| Ok(()))?;
-        let mut text = format!("{keys} keys, {bytes} bytes ({sent}).\n{warnings}");
-        if !received.left_out.is_empty() {
+    let sent = with_ending(partial, "newer");
+    fs::rename(partial, &sent)?;
+    let written = write_fitting(options, &sent, partial, &received, &progress);
+    let _ = fs::remove_file(&sent);
+    written
+}
+
+/// Makes the file `to` of the file that the node has sent. Fails if it would lack data, unless the user allows that.
+fn write_fitting(
+    options: &Options,
+    sent: &Path,
+    to: &Path,
+    received: &Received,
+    progress: &Progress,
+) -> Result<String, Box<dyn Error>> {
+    let mut version = options.rdb_version.unwrap_or(USUAL_VERSION);
+    let (mut text, mut warnings) = write(sent, to, version, received, progress)?;
+    match (warnings.version_without_loss(), options.rdb_version) {
+        (Some(needed), None) => {
+            // Valkey's own format is the only one in which Valkey loads the TTLs of fields.
+            let stays = needed == FIELD_EXPIRY && received.header == header(FIRST_VALKEY_VERSION);
+            version = if stays { FIRST_VALKEY_VERSION } else { needed };
+            (text, warnings) = write(sent, to, version, received, progress)?;
             text += &format!(
-                "WARNING: The file is complete, but a server with other types or modules than this node cannot load all of it: {}\n",
-                received.left_out
+                "The data needs RDB version {version}, which older servers refuse. For them, add --rdb-version and --allow-loss.\n"
             );
         }
-        return Ok(text);
+        (Some(needed), Some(_)) if !options.allow_loss => {
+            return Err(format!(
+                "{warnings}No file was written. Choose --rdb-version {needed}, or add --allow-loss."
+            )
+            .into())
+        }
+        _ => {}
     }
-    let newer = with_ending(partial, "newer");
-    fs::rename(partial, &newer)?;
-    let converted = convert(&newer, partial, version, &received, &progress);
-    fs::remove_file(&newer)?;
-    converted
+    Ok(text + &warnings.to_string())
+}
+
+/// Makes a file for servers that read this version: the one that was sent, or else a converted one. Returns what to tell the user.
+fn write(
+    from: &Path,
+    to: &Path,
+    version: u16,
+    received: &Received,
+    progress: &Progress,
+) -> Result<(String, Warnings), Box<dyn Error>> {
+    let Received { header: sent, bytes, keys, left_out, .. } = received;
+    // A snapshot of Ringslot says version 12, and may have streams of version 13.
+    let may_be_newer = version == FIELD_EXPIRY && *sent == header(FIELD_EXPIRY) && left_out.is_empty();
+    if !is_loaded_by(sent, version) || may_be_newer {
+        return convert(from, to, version, received, progress);
+    }
+    let mut warnings = read(from, version, received, progress, &mut |_| Ok(()))?;
+    warnings.forget_losses();
+    fs::rename(from, to)?;
+    let mut text = format!("{keys} keys, {bytes} bytes ({sent}).\n");
+    if !left_out.is_empty() {
+        text += &format!(
+            "WARNING: The file is complete, but a server with other types or modules than this node cannot load all of it: {}\n",
+            printable_message(left_out)
+        );
+    }
+    Ok((text, warnings))
 }
 
 /// Returns whether servers that read this version load a file with this header. Valkey loads those of Redis up to 11.
@@ -133,24 +185,25 @@ fn convert(
     version: u16,
     received: &Received,
     progress: &Progress,
-) -> Result<String, Box<dyn Error>> {
+) -> Result<(String, Warnings), Box<dyn Error>> {
     if !received.left_out.is_empty() {
         return Err(format!(
             "The node has written {}, and not everything in it can be converted to version {version}: {}",
-            received.header, received.left_out
+            received.header,
+            printable_message(&received.left_out)
         )
         .into());
     }
     let mut writer = RdbWriter::new(create(to)?, version);
     let warnings = read(from, version, received, progress, &mut |found| match found {
         Found::DamagedKey { key, reason, .. } => {
-            Err(format!("the key '{}' cannot be read: {reason}", String::from_utf8_lossy(key)).into())
+            Err(format!("the key {} cannot be read: {reason}", quoted(key)).into())
         }
         found => writer.write(found),
     })?;
     let keys = writer.keys();
     writer.finish()?;
-    Ok(format!("{keys} keys, {} bytes ({}).\n{warnings}", fs::metadata(to)?.len(), header(version)))
+    Ok((format!("{keys} keys, {} bytes ({}).\n", fs::metadata(to)?.len(), header(version)), warnings))
 }
 
 /// Shows what the node has sent to `visit`. Returns the warnings for servers that read this version.

@@ -19,6 +19,7 @@ mod secrets;
 mod steps;
 
 use crate::output;
+use crate::terminal::say_lines;
 use certificates::Authority;
 use host::{Endpoint, Host};
 use layout::Layout;
@@ -96,10 +97,10 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     let steps = steps::text(&layout);
     files.push(("README.txt".into(), steps.clone()));
     write(&directory, &files)?;
-    print!(
+    say_lines(format!(
         "Wrote {}. The paths below begin there, and README.txt has this text.\n\n{steps}",
         directory.display()
-    );
+    ));
     Ok(ExitCode::SUCCESS)
 }
 

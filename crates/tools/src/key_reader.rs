@@ -45,6 +45,12 @@ pub fn reading_limits() -> Limits {
     Limits { string_bytes: LONGEST_STRING, ..Limits::with_seed(seed) }
 }
 
+/// Returns the name in the first line of a library, which is like `#!lua name=mylib`.
+pub fn library_name(code: &[u8]) -> &[u8] {
+    let line = code.split(|&byte| byte == b'\n').next().unwrap_or_default();
+    line.split(u8::is_ascii_whitespace).find_map(|word| word.strip_prefix(b"name=")).unwrap_or(line)
+}
+
 /// Reads a file.
 pub struct KeyReader {
     file: FileReader,

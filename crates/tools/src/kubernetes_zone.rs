@@ -3,6 +3,7 @@
 //! The endpoint slices of a service name the zone of each pod. To list them takes a right in one namespace, whereas the labels of a
 //! host need a right in the whole cluster. The request is HTTP/1.0, so the answer is not chunked, and ends with the connection.
 
+use crate::terminal::printable_message;
 use crate::transport::{TlsOptions, Transport};
 use serde_json::Value;
 use std::error::Error;
@@ -70,7 +71,8 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         }
     };
     if let Some(zone) = zone {
-        println!("availability-zone {}", String::from_utf8_lossy(&config::arguments::quote(zone.as_bytes())));
+        let zone = config::arguments::quote(zone.as_bytes());
+        writeln!(std::io::stdout(), "availability-zone {}", String::from_utf8_lossy(&zone))?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -90,7 +92,7 @@ fn zone_in(answer: &[u8], pod: &str) -> Result<Option<String>, Box<dyn Error>> {
     let body = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").ok_or("the answer is no HTTP")?;
     let list: Value = serde_json::from_slice(&answer[body..])?;
     if let Some(refusal) = list["message"].as_str() {
-        return Err(refusal.into());
+        return Err(printable_message(refusal).into());
     }
     let slices = list["items"].as_array().into_iter().flatten();
     let mut endpoints = slices.filter_map(|slice| slice["endpoints"].as_array()).flatten();

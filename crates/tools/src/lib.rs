@@ -16,6 +16,9 @@
 //!
 //! Files get their names when they are whole: whatever ends a tool leaves nothing that looks complete and is not.
 
+// All output passes `terminal`.
+#![warn(clippy::print_stdout, clippy::print_stderr)]
+
 pub mod backup;
 pub mod check;
 mod client;
@@ -36,4 +39,5 @@ pub mod restore;
 mod snapshot;
 pub mod status;
 mod tags;
+pub mod terminal;
 pub mod transport;

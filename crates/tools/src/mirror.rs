@@ -23,7 +23,7 @@ mod ending;
 mod family;
 mod fault;
 mod follower;
-mod indexes;
+pub(crate) mod indexes;
 mod key;
 mod lineage;
 mod marker;

@@ -1,5 +1,6 @@
 //! Progress on the terminal. If standard error is no terminal, nothing is shown.
 
+use crate::terminal::printable_message;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use std::error::Error;
 use std::fs::File;
@@ -21,7 +22,7 @@ impl Progress {
             None => "{spinner} {bytes}, {bytes_per_sec}",
         };
         let bar = total.map_or_else(ProgressBar::no_length, ProgressBar::new);
-        self.add(bar.with_prefix(name.to_owned()), &format!("{{prefix}}  {numbers}"))
+        self.add(bar.with_prefix(printable_message(name)), &format!("{{prefix}}  {numbers}"))
     }
 
     /// Adds a bar for slots that move.

@@ -13,8 +13,9 @@ mod jobs;
 mod mover;
 mod sizes;
 
-use crate::client::{Access, Address, Client, Login};
+use crate::client::{info_field, Access, Address, Client, Login};
 use crate::members::{self, ask_all, connect_any, ranges, Primary, AGREE_WITHIN, PAUSE};
+use crate::terminal::say;
 use cluster::balance::{plan, Givers, Share, Transfer};
 use cluster::NodeId;
 use indicatif::HumanBytes;
@@ -138,52 +139,65 @@ fn run(options: &Common, weights: &[Weight], givers: Givers) -> Result<ExitCode,
     let shares = shares(&primaries, weights, givers, &login)?;
     let sizes = Sizes::measure(&primaries, &login, options.by == Measure::Memory)?;
     let transfers = transfers(&shares, givers, options.by, &sizes);
+    let mut after = primaries.clone();
     if transfers.is_empty() {
-        println!("No slot has to move.");
-        return Ok(ExitCode::SUCCESS);
-    }
-    print_plan(&primaries, &transfers, &sizes);
-    check_nodes(&primaries, &transfers, &sizes, &login)?;
-    if givers == Givers::Drained {
-        note_wanted_shards(&primaries, &shares, &login)?;
-    }
-    if !options.dry_run {
-        Mover::new(&primaries, &login, &sizes).carry_out(&transfers)?;
-        println!(
-            "{} slots have moved.",
-            transfers.iter().map(|transfer| transfer.slots.len()).sum::<usize>()
-        );
+        say("No slot has to move.");
+    } else {
+        print_plan(&primaries, &transfers, &sizes);
+        check_nodes(&primaries, &transfers, &sizes, &login)?;
         if givers == Givers::Drained {
-            await_voters(&primaries, &shares, &login)?;
+            note_wanted_shards(&primaries, &shares, &login)?;
         }
+        if !options.dry_run {
+            after = Mover::new(&primaries, &login, &sizes).carry_out(&transfers)?;
+            let moved: usize = transfers.iter().map(|transfer| transfer.slots.len()).sum();
+            say(format!("{moved} slots have moved."));
+        }
+    }
+    // This also holds without a plan: an earlier run may have moved the slots, and have ended then.
+    if givers == Givers::Drained && !options.dry_run {
+        after.retain(|primary| !primary.slots.is_empty());
+        refuse_unless_drained(&primaries, &shares, &after)?;
+        await_voters(&after, &login)?;
     }
     Ok(ExitCode::SUCCESS)
 }
 
+/// Fails if a shard that was to be drained is among the `owners` of slots.
+fn refuse_unless_drained(before: &[Primary], shares: &[Share], owners: &[Primary]) -> Result<(), String> {
+    let drained =
+        before.iter().zip(shares).filter(|(primary, share)| share.weight == 0 && !primary.slots.is_empty());
+    let members: Vec<&str> = drained.flat_map(|(primary, _)| primary.members()).collect();
+    match owners.iter().find(|owner| members.contains(&owner.id.as_str())) {
+        Some(owner) => {
+            Err(format!("Somebody else has moved slots to {}. Run the command again.", owner.address))
+        }
+        None => Ok(()),
+    }
+}
+
 /// Rule 4. A shard that loses half of its voters can never change its in-sync set again.
-fn await_voters(primaries: &[Primary], shares: &[Share], login: &Login) -> Result<(), Box<dyn Error>> {
-    let left: Vec<&Address> = primaries
-        .iter()
-        .zip(shares)
-        .filter(|(_, share)| share.weight > 0)
-        .map(|(one, _)| &one.address)
-        .collect();
+fn await_voters(owners: &[Primary], login: &Login) -> Result<(), Box<dyn Error>> {
+    let left: Vec<&Address> = owners.iter().map(|owner| &owner.address).collect();
     // A cluster that has become small makes its list of voters within moments.
     let lists_voters = |_| {
         std::thread::sleep(PAUSE);
         left.iter().any(|address| cluster_info_has(address, login, "cluster_voters:"))
     };
     if left.len() < 3 && (0..10).any(lists_voters) {
-        println!("The drained nodes are voters. Remove one at a time, and send CLUSTER FORGET for it before the next.");
+        say("The drained nodes are voters. Remove one at a time, and send CLUSTER FORGET for it before the next.");
         return Ok(());
     }
-    let voters = |address: &Address| {
-        let info = Client::connect(address, login).ok()?.text(&["INFO", "replication"]).ok()?;
-        info.lines().find_map(|line| line.strip_prefix("sync_commit_voters:")?.parse::<usize>().ok())
+    let voters = |address: &Address| -> Result<Option<usize>, String> {
+        let info = Client::connect(address, login).and_then(|mut node| node.text(&["INFO", "replication"]));
+        let info = info.map_err(|why| {
+            format!("{why}\nThe slots have moved. Run the command again before you remove a node.")
+        })?;
+        Ok(info_field(&info, "sync_commit_voters").parse().ok())
     };
     for address in &left {
         let began = Instant::now();
-        while voters(address) > Some(left.len()) {
+        while voters(address)? > Some(left.len()) {
             if began.elapsed() > VOTERS_WITHIN {
                 return Err(format!(
                     "A drained node is still a voter of sync commit on {address}. Keep it until sync_commit_voters in INFO is {} there.",
@@ -253,7 +267,7 @@ fn resting_primaries(
                 .into());
             }
             if !dry_run && jobs::list(&mut client)?.is_some_and(|jobs| jobs.iter().any(jobs::Job::is_open)) {
-                println!("Waiting for a migration that runs on {address}.");
+                say(format!("Waiting for a migration that runs on {address}."));
                 jobs::await_end(&mut client, |_| ())?;
                 has_waited = true;
             }
@@ -291,7 +305,7 @@ fn shares(
             true => shares[shard].weight = *weight,
             // A drained primary becomes a replica of another shard, which must not be drained in its place.
             false if *weight == 0 => {
-                println!("{name} has no slots. It is a replica of {}, whose slots stay.", primary.address)
+                say(format!("{name} has no slots. It is a replica of {}, whose slots stay.", primary.address))
             }
             false => {
                 return Err(format!("{name} is a replica. Name its primary, {}.", primary.address).into())
@@ -318,7 +332,7 @@ fn transfers(shares: &[Share], givers: Givers, by: Measure, sizes: &Sizes) -> Ve
 
 fn print_plan(primaries: &[Primary], transfers: &[Transfer], sizes: &Sizes) {
     let mut after: Vec<SlotSet> = primaries.iter().map(|primary| primary.slots.clone()).collect();
-    println!("The plan, with estimated sizes:");
+    say("The plan, with estimated sizes:");
     for Transfer { from, to, slots } in transfers {
         after[*from].difference_with(slots);
         after[*to].union_with(slots);
@@ -327,13 +341,13 @@ fn print_plan(primaries: &[Primary], transfers: &[Transfer], sizes: &Sizes) {
         let more = if slots.ranges().count() > SHOWN_RANGES { " .." } else { "" };
         let (from, to, bytes) =
             (&primaries[*from].address, &primaries[*to].address, HumanBytes(sizes.sum(slots)));
-        println!("  {from} -> {to}: {} slots, {bytes} ({}{more})", slots.len(), shown.join(" "));
+        say(format!("  {from} -> {to}: {} slots, {bytes} ({}{more})", slots.len(), shown.join(" ")));
     }
-    println!("The shards, before and after:");
+    say("The shards, before and after:");
     for (primary, after) in primaries.iter().zip(&after) {
         let [(slots, bytes), (new_slots, new_bytes)] =
             [&primary.slots, after].map(|slots| (slots.len(), HumanBytes(sizes.sum(slots))));
-        println!("  {}: {slots} -> {new_slots} slots, {bytes} -> {new_bytes}", primary.address);
+        say(format!("  {}: {slots} -> {new_slots} slots, {bytes} -> {new_bytes}", primary.address));
     }
 }
 
@@ -371,9 +385,9 @@ fn note_wanted_shards(primaries: &[Primary], shares: &[Share], login: &Login) ->
         Client::connect(&primaries[0].address, login)?.try_call(&["CONFIG", "GET", "cluster-shards"])?;
     let wanted = text_of(&reply, "cluster-shards").and_then(|text| text.parse::<usize>().ok());
     if let Some(wanted) = wanted.filter(|&wanted| wanted > left) {
-        println!(
+        say(format!(
             "{left} shards remain. A node that joins with cluster-shards {wanted} founds another one, so lower that directive."
-        );
+        ));
     }
     Ok(())
 }
@@ -393,4 +407,22 @@ fn text_of(reply: &Response, name: &str) -> Option<String> {
 fn number(reply: &Response) -> Option<u64> {
     let Response::Integer(number) = reply else { return None };
     u64::try_from(*number).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_drain_fails_if_its_shard_has_slots_at_the_end() {
+        let primary = |id: &str| {
+            let mut primary = Primary::alone(Address { host: id.into(), port: 1 });
+            (primary.id, primary.replicas) = (id.into(), vec![(format!("{id}2"), primary.address.clone())]);
+            primary
+        };
+        let (before, shares) =
+            (["a", "b"].map(primary), [0, ONE].map(|weight| Share { slots: SlotSet::new(), weight }));
+        let ends_well = |owner| refuse_unless_drained(&before, &shares, &["b", owner].map(primary)).is_ok();
+        assert_eq!(["a", "a2", "c"].map(ends_well), [false, false, true]);
+    }
 }

@@ -11,8 +11,10 @@
 //! 4. A node keeps the keys of slots that it has given away for a while, and its snapshot may be the later one. So such stray keys
 //!    are written last, and only where they are missing.
 //! 5. A node can lose a key that it has acknowledged, as by eviction. So each node is asked for such [`losses`] at the end.
+//! 6. Only with `--merge` may a key, a library or an index of the target take the place of the backup's.
 
 pub(crate) mod abilities;
+mod definitions;
 pub(crate) mod large;
 mod losses;
 mod outcome;
@@ -24,13 +26,13 @@ use crate::client::{Access, Address, Client, Login};
 use crate::key_reader::Found;
 use crate::members::{connect_any, missing, primaries, ranges, Primary};
 use crate::progress::Progress;
+use crate::terminal::say_lines;
 use abilities::{Formats, Limits};
+use definitions::Definitions;
 use losses::Baseline;
 use outcome::Outcome;
 use payloads::Existing;
-use resp::Response;
 use source::Source;
-use std::collections::BTreeSet;
 use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -85,8 +87,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         limits: Limits::of_all(nodes.iter_mut().map(|(_, node)| node))?,
     };
     let mut writers = Writers::start(target.clone(), options.connections);
-    let mut functions =
-        Functions { nodes, existing, libraries: BTreeSet::new(), definitions: BTreeSet::new() };
+    let mut definitions = Definitions::new(nodes, existing, options.merge);
     let (mut outcome, mut with_strays) = (Outcome::default(), Vec::new());
     let read = files.iter().try_for_each(|file| {
         outcome.add_left_out(&file.left_out);
@@ -97,8 +98,8 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
                 Ok(())
             }
             Found::Key(entry) => writers.write(entry),
-            Found::Library(code) => functions.load(code, &mut outcome),
-            Found::Index(command) => functions.define(command, &mut outcome),
+            Found::Library(code) => definitions.load(code, &mut outcome),
+            Found::Index(command) => definitions.define(command, &mut outcome),
             Found::DamagedKey { key, reason, .. } => {
                 outcome.fail(key, &reason.to_string());
                 Ok(())
@@ -111,11 +112,17 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     // If a writer has failed, its error tells more.
     outcome.join(writers.finish()?);
     read?;
+    if !options.merge && outcome.existing > 0 && Source::are_disjoint(&files) {
+        outcome.losses.insert(format!(
+            "other clients have written {} keys before their turn. --replace overwrites them.",
+            outcome.existing
+        ));
+    }
     if !with_strays.is_empty() {
         outcome.join(write_strays(&with_strays, target.clone(), options.connections, &progress)?);
     }
     outcome.losses.extend(baselines.iter().filter_map(|baseline| baseline.loss_since(&target.login)));
-    print!("{}", outcome.report(functions.libraries.len()));
+    say_lines(outcome.report(definitions.libraries()));
     Ok(if outcome.is_complete() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -135,77 +142,6 @@ fn write_strays(
     });
     let outcome = writers.finish()?;
     read.map(|()| outcome)
-}
-
-/// Writes libraries of functions to all nodes, and the definitions of indexes to one, which shares them.
-struct Functions {
-    nodes: Vec<(Primary, Client)>,
-    existing: Existing,
-    /// The codes that were written. The nodes of a cluster have the same libraries.
-    libraries: BTreeSet<Vec<u8>>,
-    /// The same for definitions.
-    definitions: BTreeSet<Vec<u8>>,
-}
-
-impl Functions {
-    /// Makes an index or an alias. An index of that name stays as it is, unless keys are replaced.
-    fn define(&mut self, stored: &[u8], outcome: &mut Outcome) -> Result<(), Box<dyn Error>> {
-        if !self.definitions.insert(stored.to_vec()) {
-            return Ok(());
-        }
-        let words = commands::indexing::Catalog::read_command(stored)
-            .ok_or("the definition of an index is damaged")?;
-        let mut command: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-        let (is_index, replaces) = (command[0] == b"FT.CREATE", self.existing == Existing::Replaced);
-        if !is_index && !replaces {
-            command[0] = b"FT.ALIASADD";
-        }
-        let (primary, client) = self.nodes.first_mut().ok_or("the target has no primary")?;
-        if is_index && replaces {
-            // If the name is an alias by now, FT.DROPINDEX would drop another index.
-            client.try_call(&[b"FT.ALIASDEL", command[1]])?;
-            client.try_call(&[b"FT.DROPINDEX", command[1]])?;
-        }
-        let is_like_valkey =
-            |info: &str| info.contains("ringslot_version:") && info.contains("server_name:valkey");
-        if matches!(client.try_call(&["INFO", "server"])?, Response::Text(info) if is_like_valkey(&String::from_utf8_lossy(&info)))
-        {
-            command = crate::tags::with_explicit_separators(&command);
-        }
-        match client.try_call(&command)? {
-            Response::Error(error) if self.existing == Existing::Kept && error.contains("already exists") => {
-            }
-            Response::Error(error) => outcome.fail(
-                format!("index {} on {}", command[1].escape_ascii(), primary.address).as_bytes(),
-                &error,
-            ),
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn load(&mut self, code: &[u8], outcome: &mut Outcome) -> Result<(), Box<dyn Error>> {
-        if !self.libraries.insert(code.to_vec()) {
-            return Ok(());
-        }
-        let mut command = vec![&b"FUNCTION"[..], b"LOAD"];
-        command.extend((self.existing == Existing::Replaced).then_some(&b"REPLACE"[..]));
-        command.push(code);
-        for (primary, client) in &mut self.nodes {
-            match client.try_call(&command)? {
-                Response::Error(error)
-                    if self.existing == Existing::Kept && error.contains("already exists") => {}
-                Response::Error(error) => {
-                    let first_line = code.split(|&byte| byte == b'\n').next().unwrap_or_default();
-                    let name =
-                        format!("library {} on {}", String::from_utf8_lossy(first_line), primary.address);
-                    outcome.fail(name.as_bytes(), &error);
-                }
-                _ => {}
-            }
-        }
-        Ok(())
-    }
 }
 
 /// Connects to the nodes that serve the target's slots.

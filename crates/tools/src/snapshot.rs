@@ -11,6 +11,7 @@
 
 use crate::client::{info_field, Address, Client, Login};
 use crate::key_reader::LONGEST_STRING;
+use crate::terminal::printable_message;
 use crate::transport::Stream;
 use indicatif::ProgressBar;
 use rdb::file::{Inspector, LeftOut};
@@ -146,7 +147,7 @@ pub fn hexadecimal(bytes: &[u8]) -> String {
 }
 
 fn unreadable(address: &Address, why: &dyn Error) -> String {
-    format!("the snapshot of {address} cannot be used: {why}")
+    format!("the snapshot of {address} cannot be used: {}", printable_message(why))
 }
 
 /// Returns the position that INFO replication tells.

@@ -7,6 +7,7 @@
 //! ```
 
 use crate::client::{Access, Address, Client, Login};
+use crate::terminal::printable_text;
 use console::advice::Adviser;
 use console::directives::{self, Directives};
 use console::nodes::{self, Node, Way};
@@ -58,7 +59,7 @@ pub fn run(options: &Options) -> ExitCode {
     let text = match (&summary, options.json) {
         (Ok(summary), false) => summary.to_string(),
         (Ok(summary), true) => format!("{:#}\n", serde_json::json!(summary)),
-        (Err(why), false) => format!("UNKNOWN: {why}\n"),
+        (Err(why), false) => format!("UNKNOWN: {}\n", printable_text(why)),
         (Err(why), true) => {
             format!("{:#}\n", serde_json::json!({"state": "unknown", "error": why.to_string()}))
         }

@@ -152,7 +152,8 @@ fn an_export_says_if_its_version_has_no_producers() {
     let (ids, from) = (fill(&server, "s"), format!("127.0.0.1:{}", server.port()));
     for version in ["11", "12", "13", "80"] {
         let file = directory.path().join(version).display().to_string();
-        let said = run_ok(&["export", "--from", &from, "--to", &file, "--rdb-version", version]);
+        let said =
+            run_ok(&["export", "--from", &from, "--to", &file, "--rdb-version", version, "--allow-loss"]);
         assert_eq!(said.contains("1 streams remember their producers"), version != "13", "{said}");
     }
     let file = fs::read(directory.path().join("13")).expect("it was written");

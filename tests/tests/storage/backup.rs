@@ -300,7 +300,16 @@ fn fields_keep_their_expiry_where_the_version_allows_it() {
     let directory = TempDir::new("fields");
     let file = |version: &str| directory.path().join(version);
     let export = |version| {
-        run_ok(&["export", "--from", &address(&from), "--to", text(&file(version)), "--rdb-version", version])
+        run_ok(&[
+            "export",
+            "--from",
+            &address(&from),
+            "--to",
+            text(&file(version)),
+            "--rdb-version",
+            version,
+            "--allow-loss",
+        ])
     };
     assert!(export("11").contains("fields of 1 hashes expire"));
     assert!(!export("12").contains("expire"));

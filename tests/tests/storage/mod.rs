@@ -14,3 +14,5 @@ mod restore;
 mod sick_disk;
 mod slow_receivers;
 mod stalled_disk;
+mod tool_losses;
+mod tool_output;

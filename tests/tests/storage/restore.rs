@@ -18,19 +18,19 @@ const LOW_LIMIT: (&str, &str) = ("proto-max-bulk-len", "1mb");
 /// How many elements a large value has.
 const ELEMENTS: usize = 300;
 
-fn ours(directives: &[(&str, &str)]) -> Server {
+pub(super) fn ours(directives: &[(&str, &str)]) -> Server {
     server(Program::subject(), 2, directives)
 }
 
-fn address(server: &Server) -> String {
+pub(super) fn address(server: &Server) -> String {
     format!("127.0.0.1:{}", server.port())
 }
 
-fn text(path: &Path) -> &str {
+pub(super) fn text(path: &Path) -> &str {
     path.to_str().expect("our own name")
 }
 
-fn call(client: &mut Client, line: &str) {
+pub(super) fn call(client: &mut Client, line: &str) {
     let reply = client.call(&line.split(' ').collect::<Vec<_>>());
     assert!(!reply.is_error(), "{reply:?}");
 }
@@ -46,13 +46,13 @@ fn repeat(client: &mut Client, line: &str) {
 }
 
 /// Returns a directory with a backup of the server.
-fn back_up(server: &Server) -> TempDir {
+pub(super) fn back_up(server: &Server) -> TempDir {
     let directory = TempDir::new("restore");
     run_ok(&["backup", "--from", &address(server), "--to", text(&directory.path().join("backup"))]);
     directory
 }
 
-fn restore(backup: &TempDir, to: &Server, options: &[&str]) -> (i32, String) {
+pub(super) fn restore(backup: &TempDir, to: &Server, options: &[&str]) -> (i32, String) {
     let (from, to) = (backup.path().join("backup"), address(to));
     let answer = run(&[&["restore", "--from", text(&from), "--to", &to], options].concat());
     (answer.code, answer.text)
@@ -340,8 +340,9 @@ fn an_export_names_what_another_server_refuses_or_does_not_get() {
     // The file is converted for the first version, and kept as it comes for the second.
     for version in ["11", "13"] {
         let file = node.dir().join(version);
+        let options = ["--rdb-version", version, "--allow-loss"];
         let said =
-            run_ok(&["export", "--from", &address(&node), "--to", text(&file), "--rdb-version", version]);
+            run_ok(&[&["export", "--from", &address(&node), "--to", text(&file)], &options[..]].concat());
         for told in
             ["300 keys have the type ReJSON-RL", "\"seen\" in database 2", "\"idx\"", "own format RSlot-TS-"]
         {

@@ -2,6 +2,7 @@
 
 use super::{Condition, Row, Summary};
 use crate::advice::Severity;
+use crate::text::printable_message;
 use slot::SLOT_COUNT;
 use std::fmt;
 
@@ -28,18 +29,23 @@ impl fmt::Display for Summary {
                 Severity::Note => "Note",
             };
             writeln!(f, "\n{severity}: {}", finding.problem.title)?;
-            finding.places.iter().try_for_each(|place| writeln!(f, "  - {place}"))?;
+            finding.places.iter().try_for_each(|place| write_item(f, place))?;
             writeln!(f, "  {}", finding.problem.advice)?;
         }
         for difference in &self.directives.differences {
-            writeln!(f, "\nValues of {}:", difference.name)?;
+            writeln!(f, "\nValues of {}:", printable_message(&difference.name))?;
             difference
                 .values
                 .iter()
-                .try_for_each(|it| writeln!(f, "  - \"{}\" on {}", it.value, it.nodes.join(", ")))?;
+                .try_for_each(|it| write_item(f, format!("\"{}\" on {}", it.value, it.nodes.join(", "))))?;
         }
         Ok(())
     }
+}
+
+/// Writes a line of a list, which has what nodes have told.
+fn write_item(f: &mut fmt::Formatter<'_>, item: impl fmt::Display) -> fmt::Result {
+    writeln!(f, "  - {}", printable_message(item))
 }
 
 fn write_table(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
@@ -62,7 +68,7 @@ fn write_waits(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
         let waits: Vec<String> = long.map(|wait| format!("{} {} s", wait.reason, wait.ms / 1000)).collect();
         if !waits.is_empty() {
             heading.take().into_iter().try_for_each(|heading| writeln!(f, "{heading}"))?;
-            writeln!(f, "  - {}: {}", row.address, waits.join(", "))?;
+            write_item(f, format!("{}: {}", row.address, waits.join(", ")))?;
         }
     }
     Ok(())
@@ -82,7 +88,7 @@ fn cells(row: &Row) -> [String; COLUMNS.len()] {
         row.ops_per_second.map(|rate| rate.to_string()),
         row.version.clone(),
     ];
-    cells.map(|cell| cell.unwrap_or_else(|| "-".into()))
+    cells.map(|cell| cell.map_or_else(|| "-".into(), printable_message))
 }
 
 fn size(bytes: u64) -> String {

@@ -9,6 +9,7 @@ use crate::snapshot::{hexadecimal, Received};
 use chrono::{DateTime, SecondsFormat, Utc};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::fs::File;
 use std::io::{Read, Write};
@@ -33,6 +34,12 @@ pub struct Manifest {
     pub began: String,
     /// Whether the nodes are those of a cluster.
     pub is_cluster: bool,
+    /// The ids of all primaries and replicas of a cluster.
+    #[serde(default)]
+    pub members: BTreeSet<String>,
+    /// Stands for the machine that has taken the backup, if that has an id.
+    #[serde(default)]
+    pub machine: Option<String>,
     /// The files, in the order in which their snapshots began.
     pub files: Vec<BackupFile>,
 }
@@ -115,16 +122,35 @@ impl BackupFile {
 }
 
 impl Manifest {
-    /// Describes a backup that has all its files.
-    pub fn new(began: SystemTime, is_cluster: bool, mut files: Vec<BackupFile>) -> Manifest {
+    /// Describes a backup that has all its files. A standalone node has no `members`.
+    pub fn new(began: SystemTime, members: BTreeSet<String>, mut files: Vec<BackupFile>) -> Manifest {
         files.sort_by(|a, b| a.began.cmp(&b.began));
         let program = format!("ringslot {}", env!("CARGO_PKG_VERSION"));
-        Manifest { format: FORMAT, program, began: moment(began), is_cluster, files }
+        let is_cluster = !members.is_empty();
+        Manifest {
+            format: FORMAT,
+            program,
+            began: moment(began),
+            is_cluster,
+            members,
+            machine: machine(),
+            files,
+        }
     }
 
     /// Returns how many keys and bytes all files have together.
     pub fn totals(&self) -> (u64, u64) {
         self.files.iter().fold((0, 0), |(keys, bytes), file| (keys + file.keys, bytes + file.bytes))
+    }
+
+    /// Returns whether no file has a key.
+    pub fn lacks_keys(&self) -> bool {
+        self.files.iter().all(|file| file.keys == 0)
+    }
+
+    /// Returns the ids of the nodes of a cluster, some of them twice.
+    pub fn node_ids(&self) -> impl Iterator<Item = &String> {
+        self.members.iter().chain(self.files.iter().map(|file| &file.node_id))
     }
 
     /// Writes the manifest into a directory, and brings it and the names of all files to the disk.
@@ -149,7 +175,8 @@ impl Manifest {
         Manifest::parse(&text)
     }
 
-    fn parse(text: &[u8]) -> Result<Manifest, Box<dyn Error>> {
+    /// Does the same with the text of a manifest.
+    pub fn parse(text: &[u8]) -> Result<Manifest, Box<dyn Error>> {
         #[derive(Deserialize)]
         struct Version {
             format: u32,
@@ -161,13 +188,20 @@ impl Manifest {
             );
         }
         let manifest: Manifest = serde_json::from_slice(text)?;
-        let is_elsewhere =
-            |name: &str| name.is_empty() || name.starts_with('.') || name.contains(['/', '\0']);
+        let is_elsewhere = |name: &str| {
+            name.is_empty() || name.starts_with('.') || name.contains('/') || name.contains(char::is_control)
+        };
         match manifest.files.iter().find(|file| is_elsewhere(&file.name)) {
             Some(file) => Err(format!("{:?} is not the name of a file in the directory", file.name).into()),
             None => Ok(manifest),
         }
     }
+}
+
+/// Returns a hash of the id of this machine. The id itself is not to leave the machine. Containers have none.
+fn machine() -> Option<String> {
+    let id = std::fs::read_to_string("/etc/machine-id").ok().filter(|id| id.trim().len() == 32)?;
+    Some(hexadecimal(&Sha256::digest(format!("ringslot backup {}", id.trim()))[..16]))
 }
 
 /// Returns a moment as text. Later moments are greater texts.
@@ -176,10 +210,10 @@ fn moment(at: SystemTime) -> String {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    fn file(name: &str) -> BackupFile {
+    pub fn file(name: &str) -> BackupFile {
         BackupFile {
             name: name.into(),
             node: "127.0.0.1:7000".into(),
@@ -196,11 +230,20 @@ mod tests {
     }
 
     #[test]
+    fn a_manifest_may_lack_the_members_and_the_machine() {
+        let text =
+            br#"{"format": 1, "program": "ringslot 0.9.0", "began": "", "is_cluster": true, "files": []}"#;
+        let manifest = Manifest::parse(text).expect("a manifest");
+        assert_eq!((manifest.members.len(), manifest.machine), (0, None));
+    }
+
+    #[test]
     fn a_manifest_reads_back_and_anything_else_is_refused() {
         let read = |manifest: &Manifest| {
             Manifest::parse(&serde_json::to_vec(manifest).expect("text")).map_err(|error| error.to_string())
         };
-        let manifest = Manifest::new(SystemTime::now(), true, vec![file("a.rdb"), file("b.rdb")]);
+        let manifest =
+            Manifest::new(SystemTime::now(), ["a".into()].into(), vec![file("a.rdb"), file("b.rdb")]);
         assert_eq!(read(&manifest), Ok(manifest.clone()));
         assert_eq!(manifest.totals(), (6, 200));
         let newer = Manifest { format: 2, ..manifest.clone() };

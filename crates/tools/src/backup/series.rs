@@ -7,14 +7,17 @@
 //! 1. No older backup is removed before the new one is checked and copied.
 //! 2. A run that fails before that discards its own backup, so that a remote which is down does not fill the disk.
 //! 3. The metric exists from the first run on, so that a series which never succeeds raises the alert, too.
-//! 4. A backup without keys replaces only backups without keys, because its cluster may have lost the data.
+//!
+//! [`retention`](super::retention) decides which backups are removed.
 
 use super::remote::Remote;
-use super::retention::{is_of_series, name_at, outdated, Listing};
+use super::retention::{is_of_series, name_at, rotate, Listing, Rotation};
 use super::{begin_directory, finish_directory, manifest, write, Manifest, Options};
 use crate::check::check_backup;
 use crate::output::{create, refuse_unless_local, with_ending};
+use crate::terminal::{say, warn};
 use std::error::Error;
+use std::fmt::Display;
 use std::fs::{self, Permissions};
 use std::io::Write;
 use std::num::NonZeroUsize;
@@ -39,15 +42,13 @@ pub fn add(options: &Options, keep: NonZeroUsize) -> Result<(), Box<dyn Error>> 
     let name = name_at(SystemTime::now());
     let made = make(options, &partial, &name)
         .map_err(|error| format!("{error}\nThe backup has failed. All older backups stay.").into());
-    let is_empty = made.as_ref().is_ok_and(lacks_keys);
-    finish_directory(&partial, &series.join(&name), made)?;
+    let new = finish_directory(&partial, &series.join(&name), made)?;
     write_metric(series, SystemTime::now())?;
-    if is_empty {
-        eprintln!("The new backup has no keys, so all older backups with keys stay.");
+    if new.lacks_keys() {
+        warn("The new backup has no keys, so all older backups with keys stay.");
     }
-    let here = remove_old_backups(series, &name, keep, is_empty);
-    let there =
-        options.copy_to.iter().try_for_each(|remote| remove_old_copies(remote, &name, keep, is_empty));
+    let here = remove_old_backups(series, (&name, &new), keep);
+    let there = options.copy_to.iter().try_for_each(|remote| remove_old_copies(remote, (&name, &new), keep));
     here.and(there)
         .map_err(|error| format!("The backup is good, but an old one cannot be removed: {error}").into())
 }
@@ -61,19 +62,9 @@ fn make(options: &Options, directory: &Path, name: &str) -> Result<Manifest, Box
     if let Some(remote) = &options.copy_to {
         // If the remote is down, a later run removes what has arrived.
         remote.upload(directory, &written, name).inspect_err(|_| drop(remote.remove(name)))?;
-        println!("Copied to {}.", remote.path(name));
+        say(format!("Copied to {}.", remote.path(name)));
     }
     Ok(written)
-}
-
-fn lacks_keys(manifest: &Manifest) -> bool {
-    manifest.files.iter().all(|file| file.keys == 0)
-}
-
-/// Takes the complete backups out of a listing, except those whose manifests tell that they have no keys (rule 4).
-fn spare_keys(listing: &mut Listing, manifest_of: impl Fn(&str) -> Option<String>) {
-    let read = |name: &str| serde_json::from_str::<Manifest>(&manifest_of(name)?).ok();
-    listing.retain(|name, is_complete| !*is_complete || read(name).as_ref().is_some_and(lacks_keys));
 }
 
 /// Returns a sentence that names the latest backup, if the directory holds a series.
@@ -100,37 +91,45 @@ fn list(series: &Path) -> std::io::Result<Listing> {
 
 fn remove_old_backups(
     series: &Path,
-    new: &str,
+    new: (&str, &Manifest),
     keep: NonZeroUsize,
-    is_empty: bool,
 ) -> Result<(), Box<dyn Error>> {
-    let mut listing = list(series)?;
-    if is_empty {
-        spare_keys(&mut listing, |name| fs::read_to_string(series.join(name).join(manifest::NAME)).ok());
-    }
-    for name in outdated(&listing, new, keep) {
+    let listing = list(series)?;
+    let rotation =
+        rotate(&listing, new, keep, |name| Manifest::load(&series.join(name).join(manifest::NAME)).ok());
+    tell_of_foreign(&rotation, series.display());
+    for name in rotation.outdated {
         let old = series.join(name);
         fs::remove_dir_all(&old).map_err(|error| format!("{}: {error}", old.display()))?;
-        println!("Removed {}.", old.display());
+        say(format!("Removed {}.", old.display()));
     }
     Ok(())
 }
 
 fn remove_old_copies(
     remote: &Remote,
-    new: &str,
+    new: (&str, &Manifest),
     keep: NonZeroUsize,
-    is_empty: bool,
 ) -> Result<(), Box<dyn Error>> {
-    let mut listing = remote.list()?;
-    if is_empty {
-        spare_keys(&mut listing, |name| remote.manifest(name).ok());
-    }
-    for name in outdated(&listing, new, keep) {
+    let listing = remote.list()?;
+    let rotation =
+        rotate(&listing, new, keep, |name| Manifest::parse(remote.manifest(name).ok()?.as_bytes()).ok());
+    tell_of_foreign(&rotation, remote.path(""));
+    for name in rotation.outdated {
         remote.remove(name)?;
-        println!("Removed {}.", remote.path(name));
+        say(format!("Removed {}.", remote.path(name)));
     }
     Ok(())
+}
+
+fn tell_of_foreign(rotation: &Rotation<'_>, place: impl Display) {
+    if let Some(latest) = rotation.foreign.first() {
+        warn(format!(
+            "WARNING: {} backups in {place} are of another server, or their manifests cannot be read. They stay until you remove \
+             them. The latest is {latest}.",
+            rotation.foreign.len()
+        ));
+    }
 }
 
 /// Replaces the file of the metric, which every user may read.

@@ -2,6 +2,7 @@
 
 use crate::backup::manifest::Manifest;
 use crate::progress::Progress;
+use crate::terminal::say;
 use std::error::Error;
 use std::path::Path;
 
@@ -15,7 +16,7 @@ pub fn check(
     let manifest = match Manifest::load(path) {
         Ok(manifest) => manifest,
         Err(why) => {
-            println!("{}: DAMAGED, or not the manifest of a backup: {why}", path.display());
+            say(format!("{}: DAMAGED, or not the manifest of a backup: {why}", path.display()));
             return Ok(false);
         }
     };
@@ -32,16 +33,16 @@ pub fn check(
         }
     }
     let (keys, bytes) = manifest.totals();
-    println!(
+    say(format!(
         "{}: backup of a {}",
         path.display(),
         if manifest.is_cluster { "cluster" } else { "single node" }
-    );
-    println!("    written by {} at {}", manifest.program, manifest.began);
-    println!("    files: {}, keys: {keys}, bytes: {bytes}", manifest.files.len());
-    faults.iter().for_each(|fault| println!("    {fault}"));
+    ));
+    say(format!("    written by {} at {}", manifest.program, manifest.began));
+    say(format!("    files: {}, keys: {keys}, bytes: {bytes}", manifest.files.len()));
+    faults.iter().for_each(|fault| say(format!("    {fault}")));
     if faults.is_empty() {
-        println!("    whole");
+        say("    whole");
     }
     Ok(faults.is_empty())
 }

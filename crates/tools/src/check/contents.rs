@@ -1,7 +1,8 @@
 //! What an RDB file has: who has written it, keys by type, functions.
 
 use super::estimate::Estimate;
-use crate::key_reader::{Found, KeyReader, Stop};
+use crate::key_reader::{library_name, Found, KeyReader, Stop};
+use crate::terminal::printable;
 use chrono::{DateTime, SecondsFormat, Utc};
 use indicatif::ProgressBar;
 use rdb::file::LeftOut;
@@ -89,9 +90,9 @@ impl Contents {
                 let [name, value] = [name, value].map(|text| String::from_utf8_lossy(text).into_owned());
                 self.facts.insert(name, value);
             }
-            Found::Library(code) => self.libraries.push(library_name(code)),
+            Found::Library(code) => self.libraries.push(printable(library_name(code))),
             Found::Index(command) => match commands::indexing::Catalog::read_command(command) {
-                Some(words) => self.indexes.push(words[1].escape_ascii().to_string()),
+                Some(words) => self.indexes.push(printable(&words[1])),
                 None => self.indexes.push("one that is damaged".into()),
             },
             Found::Key(entry) => {
@@ -105,7 +106,7 @@ impl Contents {
             Found::DamagedKey { database, key, reason } => {
                 self.damaged.0 += 1;
                 if self.damaged.1.len() < NAMES {
-                    let key = String::from_utf8_lossy(key);
+                    let key = printable(key);
                     self.damaged.1.push(format!("'{key}' in database {database}: {reason}"));
                 }
             }
@@ -163,11 +164,4 @@ fn type_of(value: &Value) -> &'static str {
         Value::Stream(_) => "streams",
         Value::Extension(value) => rdb::module::kind_of(value.as_ref()).name,
     }
-}
-
-/// Returns the name in the first line of a library, which is like `#!lua name=mylib`.
-fn library_name(code: &[u8]) -> String {
-    let line = code.split(|&byte| byte == b'\n').next().unwrap_or_default();
-    let line = String::from_utf8_lossy(line).into_owned();
-    line.split_whitespace().find_map(|word| word.strip_prefix("name=")).unwrap_or(&line).to_owned()
 }

@@ -6,6 +6,7 @@ use super::damage::{locate, DamageOffsets};
 use super::targets::{replication_id, Target};
 use crate::key_reader::LONGEST_STRING;
 use crate::progress::Progress;
+use crate::terminal::printable_message;
 use aof::{Check, FileReport, Found, Read, Repair, Survey};
 use rdb::file::{may_be_end_mark, Inspector, LeftOut, END_MARK};
 use rdb::Corrupt;
@@ -76,7 +77,10 @@ fn survey(mut check: Check, directory: &Path, progress: &Progress) -> io::Result
                     continue;
                 }
                 Err(error) => {
-                    return Err(io::Error::new(error.kind(), format!("{}: {error}", path.display())))
+                    return Err(io::Error::new(
+                        error.kind(),
+                        printable_message(format!("{}: {error}", path.display())),
+                    ))
                 }
             }
         }
@@ -186,8 +190,13 @@ impl Examined {
     }
 
     /// Returns whether a node can apply all commands, as far as that does not depend on the data.
-    pub fn can_be_applied(&self) -> bool {
+    fn can_be_applied(&self) -> bool {
         self.commands.refused.is_none()
+    }
+
+    /// Returns whether a node with default settings loads all that the file has.
+    pub fn can_be_loaded(&self) -> bool {
+        self.can_be_applied() && self.contents.as_ref().is_none_or(|contents| contents.left_out.is_empty())
     }
 
     /// Returns whether the name says that the file is a snapshot, and it is not.
@@ -207,11 +216,11 @@ impl Examined {
         }
     }
 
-    /// Returns the report for the operator.
-    pub fn report(&self) -> String {
+    /// Returns the lines of the report for the operator.
+    pub fn report(&self) -> Vec<String> {
         let mut lines = Vec::new();
         let Some(survey) = &self.report.survey else {
-            return format!("{}: MISSING, although the manifest names it\n", self.path.display());
+            return vec![format!("{}: MISSING, although the manifest names it", self.path.display())];
         };
         let kind = match &self.contents {
             Some(contents) => self.describe_contents(contents, survey, &mut lines),
@@ -232,8 +241,8 @@ impl Examined {
             false if self.can_be_applied() => lines.push("whole".to_owned()),
             false => {}
         }
-        let lines: String = lines.iter().map(|line| format!("    {line}\n")).collect();
-        format!("{}: {kind}, {} bytes\n{lines}", self.path.display(), survey.length)
+        let heading = format!("{}: {kind}, {} bytes", self.path.display(), survey.length);
+        std::iter::once(heading).chain(lines.iter().map(|line| format!("    {line}"))).collect()
     }
 
     /// Describes the keys. Returns what kind of file it is.

@@ -5,6 +5,7 @@ use super::repair::{write_whole_keys, RepairOptions};
 use super::targets::Target;
 use crate::native_reader::{is_native, read, Damage};
 use crate::progress::Progress;
+use crate::terminal::say;
 use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use std::error::Error;
 use std::ffi::OsStr;
@@ -46,8 +47,8 @@ pub fn check(
         true => lines.push("whole".to_owned()),
         false => describe(&damage, contents.keys(), &mut lines),
     }
-    println!("{}: native snapshot, {length} bytes", path.display());
-    lines.iter().for_each(|line| println!("    {line}"));
+    say(format!("{}: native snapshot, {length} bytes", path.display()));
+    lines.iter().for_each(|line| say(format!("    {line}")));
     let Some(repair) = repair.filter(|_| !is_whole) else { return Ok(is_whole) };
     let version = if contents.has_producers { PRODUCERS } else { FIELD_EXPIRY };
     write_whole_keys(path, contents.keys(), version, repair, |writer| {

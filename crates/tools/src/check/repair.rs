@@ -9,6 +9,7 @@ use super::targets::Target;
 use crate::key_reader::{KeyReader, Stop};
 use crate::output::{create, sync_directory_of, with_ending};
 use crate::rdb_writer::RdbWriter;
+use crate::terminal::{ask, say};
 use aof::{blank, Manifest, Repair};
 use rdb::file::{LeftOut, FIELD_EXPIRY, PRODUCERS};
 use rdb::FIRST_VALKEY_VERSION;
@@ -45,7 +46,7 @@ pub fn repair(target: &Target, file: &Examined, options: &RepairOptions) -> Resu
     }
     // The last one keeps most.
     let Some(repair) = repairs.pop() else {
-        println!("{}: nothing can be repaired.", file.path.display());
+        say(format!("{}: nothing can be repaired.", file.path.display()));
         return Ok(false);
     };
     let question = format!(
@@ -74,7 +75,7 @@ pub fn repair(target: &Target, file: &Examined, options: &RepairOptions) -> Resu
             open.sync_all()?;
         }
     }
-    println!("{}: repaired. The file as it was is {}.", file.path.display(), copy.display());
+    say(format!("{}: repaired. The file as it was is {}.", file.path.display(), copy.display()));
     Ok(true)
 }
 
@@ -188,7 +189,7 @@ pub fn write_whole_keys(
     write: impl FnOnce(&mut RdbWriter) -> Result<(), Box<dyn Error>>,
 ) -> Result<bool, Box<dyn Error>> {
     if keys == 0 {
-        println!("{}: nothing can be repaired.", path.display());
+        say(format!("{}: nothing can be repaired.", path.display()));
         return Ok(false);
     }
     let to = with_ending(path, "repaired");
@@ -207,14 +208,13 @@ pub fn write_whole_keys(
     writer.finish()?;
     fs::rename(&partial, &to)?;
     sync_directory_of(&to)?;
-    println!("{}: {keys} keys are in {}. The damaged file stays as it is.", path.display(), to.display());
+    say(format!("{}: {keys} keys are in {}. The damaged file stays as it is.", path.display(), to.display()));
     Ok(true)
 }
 
 /// Asks the operator. Everything except "y" and "yes" means no.
 fn is_confirmed(question: &str) -> io::Result<bool> {
-    print!("{question} [y/N] ");
-    io::stdout().flush()?;
+    ask(format!("{question} [y/N]"))?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;
     Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))

@@ -2,6 +2,8 @@
 
 use aof::{Manifest, Reader};
 use replication::ReplicationId;
+use std::error::Error;
+use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -46,6 +48,18 @@ impl Target {
         let text = fs::read(self.path())?;
         Ok(Manifest::parse(prefix, &text).map_err(|error| error.to_string()))
     }
+
+    /// Returns the files behind the base of an AOF. A single file has none.
+    pub fn increments(&self) -> Result<Vec<Target>, Box<dyn Error>> {
+        if let Target::File(_) = self {
+            return Ok(Vec::new());
+        }
+        let manifest = self.manifest()??;
+        let increments = manifest.files().skip(usize::from(manifest.base().is_some()));
+        Ok(increments
+            .map(|file| Target::File(self.directory().join(OsStr::from_bytes(&file.name))))
+            .collect())
+    }
 }
 
 /// Returns what is to be checked. Fails with a text for the operator if there is nothing.
@@ -77,18 +91,39 @@ pub fn find(path: &Path) -> Result<Vec<Target>, String> {
     Ok(found)
 }
 
+/// Returns the snapshots and AOFs of a data directory that [`find`] has not `found`, because `dbfilename` or `appenddirname` has
+/// given them other names.
+pub fn others(path: &Path, found: &[Target]) -> Result<Vec<Target>, String> {
+    if !path.is_dir() || !manifests(path)?.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut others = Vec::new();
+    for entry in entries(path)? {
+        if entry.is_dir() {
+            // A directory that we may not read, such as lost+found, is none of the node's.
+            others.extend(manifests(&entry).unwrap_or_default());
+        } else if entry.is_file() && entry.extension().is_some_and(|extension| extension == "rdb") {
+            others.push(Target::File(entry));
+        }
+    }
+    others.retain(|other| !found.contains(other));
+    Ok(others)
+}
+
 /// Returns the manifests in a directory, by name.
 fn manifests(directory: &Path) -> Result<Vec<Target>, String> {
-    let entries = fs::read_dir(directory).map_err(|error| format!("{}: {error}", directory.display()))?;
-    let mut paths: Vec<PathBuf> = entries
-        .flatten()
-        .map(|entry| entry.path())
-        .filter(|path| path.as_os_str().as_bytes().ends_with(MANIFEST.as_bytes()) && path.is_file())
-        // A temporary manifest is left of a crash, and says nothing.
-        .filter(|path| !path.file_name().is_some_and(|name| name.as_bytes().starts_with(b"temp-")))
-        .collect();
-    paths.sort();
+    let mut paths = entries(directory)?;
+    paths.retain(|path| path.as_os_str().as_bytes().ends_with(MANIFEST.as_bytes()) && path.is_file());
     Ok(paths.into_iter().map(Target::Journal).collect())
+}
+
+/// Returns what is in a directory, by name. A temporary file is left of a crash, and says nothing.
+fn entries(directory: &Path) -> Result<Vec<PathBuf>, String> {
+    let listed = fs::read_dir(directory).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
+    let mut paths: Vec<PathBuf> = listed.map_err(|error| format!("{}: {error}", directory.display()))?;
+    paths.retain(|path| !path.file_name().is_some_and(|name| name.as_bytes().starts_with(b"temp-")));
+    paths.sort();
+    Ok(paths)
 }
 
 /// Returns the replication id at the beginning of an append-only file of Ringslot. A node without replicas has none.

@@ -1,8 +1,9 @@
 //! What the server that loads an exported file refuses or does not get, with the names of the keys.
 
 use crate::key_reader::Found;
+use crate::terminal::quoted;
 use commands::indexing::Catalog;
-use rdb::file::{holds_producers, ARRAYS, FIELD_EXPIRY};
+use rdb::file::{holds_producers, ARRAYS, FIELD_EXPIRY, PRODUCERS};
 use rdb::Value;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,6 +22,17 @@ enum Reason {
     FieldExpiry,
     Producers,
     Index,
+}
+
+impl Reason {
+    /// Returns the first version that holds the data, if older ones lose it.
+    fn lost_before(self) -> Option<u16> {
+        match self {
+            Reason::FieldExpiry => Some(FIELD_EXPIRY),
+            Reason::Producers => Some(PRODUCERS),
+            _ => None,
+        }
+    }
 }
 
 /// The warnings for a file of one version. Displayed, they are lines for the user.
@@ -54,6 +66,16 @@ impl Warnings {
         }
     }
 
+    /// Returns the oldest version that holds all data, if this version loses something.
+    pub fn version_without_loss(&self) -> Option<u16> {
+        self.found.keys().filter_map(|reason| reason.lost_before()).max()
+    }
+
+    /// Drops the warnings of losses, because the file stays as the node has sent it.
+    pub fn forget_losses(&mut self) {
+        self.found.retain(|reason, _| reason.lost_before().is_none());
+    }
+
     fn reason(&self, value: &Value) -> Option<Reason> {
         match value {
             _ if value.as_ref().is_array() => (self.version != ARRAYS).then_some(Reason::Array),
@@ -74,8 +96,8 @@ impl Warnings {
         *count += 1;
         if names.len() < NAMES {
             names.push(match database {
-                0 => format!("\"{}\"", name.escape_ascii()),
-                _ => format!("\"{}\" in database {database}", name.escape_ascii()),
+                0 => quoted(name),
+                _ => format!("{} in database {database}", quoted(name)),
             });
         }
     }

@@ -4,9 +4,9 @@ use super::copy::{Compared, Difference, Sweep, MISSING};
 use super::definitions::Definitions;
 use super::fault::{Fault, Step};
 use super::nodes::Side;
-use super::report::say;
 use super::Options;
 use crate::members::{ranges, AGREE_WITHIN, PAUSE};
+use crate::terminal::say;
 use slot::SlotSet;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
@@ -53,11 +53,11 @@ pub fn run(mut source: Side, mut target: Side, options: &Options) -> Step<ExitCo
         tell(&format!("{missing} keys are missing in the target, which has evicted none"));
     }
     match differences {
-        0 if missing > 0 => say(&format!(
+        0 if missing > 0 => say(format!(
             "Compared {keys} keys: {missing} are missing in the target, which evicts keys. The others are equal."
         )),
-        0 => say(&format!("Compared {keys} keys: both sides are equal.")),
-        _ => say(&format!("Compared {keys} keys. Differences: {differences}.")),
+        0 => say(format!("Compared {keys} keys: both sides are equal.")),
+        _ => say(format!("Compared {keys} keys. Differences: {differences}.")),
     }
     Ok(if differences == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -1,5 +1,6 @@
 //! What goes wrong, and whether the mirror can outlast it.
 
+use crate::terminal::printable_message;
 use std::error::Error;
 use std::fmt::Display;
 use std::io;
@@ -42,7 +43,7 @@ impl Fault {
     pub fn of_reply(what: impl Display, error: &str) -> Fault {
         // Some errors quote the arguments, which are the data of users.
         let reason = error.split(", with args").next().unwrap_or_default();
-        let text = format!("{what}: {}", reason.replace(char::is_control, " "));
+        let text = format!("{what}: {}", printable_message(reason));
         match is_passing(error) {
             true => Fault::Passing(text),
             false => Fault::Fatal(text),

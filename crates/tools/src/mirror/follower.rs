@@ -16,10 +16,11 @@ use super::fault::{Fault, Step};
 use super::lineage::Lineage;
 use super::marker::{Marker, REMEDY};
 use super::nodes::Side;
-use super::report::{say, Progress, Report};
+use super::report::{Progress, Report};
 use super::shard::{Feeding, Shard};
 use super::Options;
 use crate::members::ranges;
+use crate::terminal::say;
 use slot::SlotSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
@@ -429,7 +430,7 @@ impl<'a> Follower<'a> {
         }
         self.copier.marker.remove(&mut self.copier.target)?;
         let except = if self.may_have_evicted() { ", except in the keys that it has evicted" } else { "" };
-        say(&format!(
+        say(format!(
             "The target has all writes of the source{except}. Point the applications to the target."
         ));
         Ok(true)

@@ -9,8 +9,9 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
+use crate::terminal::quoted;
 use resp::Response;
-use settings::{shown, texts};
+use settings::texts;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Terms by their groups.
@@ -77,7 +78,7 @@ pub fn read(call: &mut dyn FnMut(&[&[u8]]) -> Response) -> Result<BTreeMap<Vec<u
     };
     let mut indexes = BTreeMap::new();
     for name in names {
-        let refusal = |reason: &str| format!("the index {} cannot be copied: {reason}", shown(&name));
+        let refusal = |reason: &str| format!("the index {} cannot be copied: {reason}", quoted(&name));
         let arguments = match call(&[b"FT.INFO", &name]) {
             Response::Error(error) if is_unknown_index(&error) => continue,
             Response::Error(error) => return Err(error),

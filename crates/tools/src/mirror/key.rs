@@ -1,10 +1,8 @@
 //! The name of a key together with its database.
 
+use crate::terminal::quoted;
 use slot::Slot;
 use std::fmt;
-
-/// How many bytes of a name a message shows.
-const SHOWN: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
@@ -24,8 +22,7 @@ impl Key {
 
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (shown, rest) = self.name.split_at(self.name.len().min(SHOWN));
-        write!(f, "the key \"{}{}\"", shown.escape_ascii(), if rest.is_empty() { "" } else { "..." })?;
+        write!(f, "the key {}", quoted(&self.name))?;
         match self.database {
             0 => Ok(()),
             database => write!(f, " of database {database}"),

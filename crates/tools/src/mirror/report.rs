@@ -1,8 +1,8 @@
 //! What the mirror tells its operator. A thread prints the progress, so that the lag grows on the screen while a node is silent.
 
 use crate::client::Address;
+use crate::terminal::{say, warn};
 use indicatif::{HumanBytes, HumanCount};
-use std::io::Write;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
@@ -33,11 +33,6 @@ pub struct Report {
     has_told_blind_spots: bool,
 }
 
-/// Prints a line. A closed terminal does not stop the mirror.
-pub fn say(line: &str) {
-    let _ = writeln!(std::io::stdout(), "{line}");
-}
-
 impl Report {
     pub fn start(interval: Duration) -> Report {
         let progress = Arc::new(Mutex::new(None::<(Instant, Progress)>));
@@ -50,7 +45,7 @@ impl Report {
                     latest.obstacle.get_or_insert_with(|| "a node is slow to answer".into());
                 }
                 let since_last = latest.writes - std::mem::replace(&mut writes, latest.writes);
-                say(&latest.line(since_last / interval.as_secs()));
+                say(latest.line(since_last / interval.as_secs()));
             }
         });
         Report { progress, has_told_blind_spots: false }
@@ -61,16 +56,13 @@ impl Report {
     }
 
     pub fn note(&self, text: &str) {
-        let _ = writeln!(std::io::stderr(), "{text}");
+        warn(text);
     }
 
     /// Tells that a node is followed by events, and what that misses. `classes` is its `notify-keyspace-events`.
     pub fn note_events(&mut self, node: &Address, refusal: Option<&str>, classes: Option<&str>) {
         if let Some(refusal) = refusal {
-            self.note(&format!(
-                "{node} refuses PSYNC: {}",
-                refusal.trim_start_matches('-').replace(char::is_control, " ")
-            ));
+            self.note(&format!("{node} refuses PSYNC: {}", refusal.trim_start_matches('-')));
         }
         if !std::mem::replace(&mut self.has_told_blind_spots, true) {
             self.note(BLIND_SPOTS);
@@ -91,7 +83,7 @@ impl Progress {
     fn line(&self, writes_per_second: u64) -> String {
         let (handled, all) = (HumanCount(self.keys.0), HumanCount(self.keys.1));
         let mut parts = vec![match &self.obstacle {
-            Some(obstacle) => format!("waiting: {}", obstacle.replace(char::is_control, " ")),
+            Some(obstacle) => format!("waiting: {obstacle}"),
             None if self.slots_left > 0 => {
                 format!("copying: {handled} of {all} keys, {} slots left", self.slots_left)
             }

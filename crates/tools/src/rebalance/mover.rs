@@ -14,6 +14,7 @@ use super::{jobs, survey};
 use crate::client::{Address, Client, Login};
 use crate::members::Primary;
 use crate::progress::Progress;
+use crate::terminal::{printable_message, warn};
 use cluster::balance::{step, Transfer};
 use indicatif::ProgressBar;
 use resp::Response;
@@ -79,20 +80,20 @@ impl<'a> Mover<'a> {
         mover
     }
 
-    /// Moves the slots. Fails if it gives up; what has moved by then stays where it is.
-    pub fn carry_out(mut self, transfers: &[Transfer]) -> Result<(), Box<dyn Error>> {
+    /// Moves the slots, and returns the primaries after that. Fails if it gives up; what has moved by then stays where it is.
+    pub fn carry_out(mut self, transfers: &[Transfer]) -> Result<Vec<Primary>, Box<dyn Error>> {
         let bar =
             Progress::default().slots(transfers.iter().map(|transfer| transfer.slots.len() as u64).sum());
         let (mut pause, mut failing_since, mut told) = (PAUSES.0, None, String::new());
         let result = loop {
             match self.take_step(transfers, &bar) {
-                Ok(false) => break Ok(()),
-                Ok(true) => (pause, failing_since) = (PAUSES.0, None),
+                Ok(Some(primaries)) => break Ok(primaries),
+                Ok(None) => (pause, failing_since) = (PAUSES.0, None),
                 Err(Setback::Passing(why))
                     if failing_since.get_or_insert_with(Instant::now).elapsed() < PATIENCE =>
                 {
                     if why != told {
-                        bar.suspend(|| eprintln!("Trying again: {why}"));
+                        bar.suspend(|| warn(format!("Trying again: {why}")));
                         told = why;
                     }
                     std::thread::sleep(pause);
@@ -108,8 +109,12 @@ impl<'a> Mover<'a> {
         })
     }
 
-    /// Moves the next slots. Returns `false` if all are where the plan wants them.
-    fn take_step(&mut self, transfers: &[Transfer], bar: &ProgressBar) -> Result<bool, Setback> {
+    /// Moves the next slots. Returns the primaries if all slots are where the plan wants them.
+    fn take_step(
+        &mut self,
+        transfers: &[Transfer],
+        bar: &ProgressBar,
+    ) -> Result<Option<Vec<Primary>>, Setback> {
         let primaries = survey(&self.seeds.iter().cloned().collect::<Vec<_>>(), self.login)?;
         let leaders = self.recognise(&primaries);
         let rest = |transfer: &Transfer| {
@@ -120,7 +125,7 @@ impl<'a> Mover<'a> {
         let moved: usize = transfers.iter().map(|transfer| transfer.slots.len() - rest(transfer).len()).sum();
         bar.set_position(moved as u64);
         let Some(transfer) = transfers.iter().find(|transfer| !rest(transfer).is_empty()) else {
-            return Ok(false);
+            return Ok(Some(primaries));
         };
         let slots = step(&rest(transfer), &|slot| self.sizes.of(slot), u64::MAX);
         let is_third = |shard: &usize| ![transfer.from, transfer.to].contains(shard);
@@ -139,12 +144,12 @@ impl<'a> Mover<'a> {
         {
             return Err(Setback::Final(why));
         }
-        bar.set_message(format!("{} -> {}", source.address, target.address));
+        bar.set_message(printable_message(format!("{} -> {}", source.address, target.address)));
         let show =
             |job: &jobs::Job| bar.set_position(moved as u64 + (job.part_done * slots.len() as f64) as u64);
         let result = migrate(&mut Client::connect(&source.address, self.login)?, &slots, target, show);
         bar.set_position(moved as u64);
-        result.map(|()| true)
+        result.map(|()| None)
     }
 
     /// Returns the primary of each shard (rule 2), and notes its members and its slots.
@@ -182,7 +187,9 @@ fn migrate(
     let jobs = jobs::await_end(source, show)?;
     match jobs.iter().take_while(|job| Some(&job.name) != earlier.as_ref()).last() {
         Some(job) if job.state == "cancelled" => Err(Setback::Final(format!("{what} was cancelled."))),
-        Some(job) if job.state == "failed" => Err(Setback::of(format!("{what} has failed: {}", job.message))),
+        Some(job) if job.state == "failed" => {
+            Err(Setback::of(format!("{what} has failed: {}", printable_message(&job.message))))
+        }
         Some(_) => Ok(()),
         // With `cluster-slot-migration-log-max-len 0`, only the slots tell how a job has ended.
         None if crate::members::slots_of_shard(source)?.intersects(slots) => {

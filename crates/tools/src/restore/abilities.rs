@@ -85,7 +85,7 @@ fn lower(limit: &mut usize, node: &mut Client, directive: &str) -> Result<(), Bo
 }
 
 /// Returns the value of a directive, if the node tells it.
-fn setting(node: &mut Client, directive: &str) -> Result<Option<String>, Box<dyn Error>> {
+pub fn setting(node: &mut Client, directive: &str) -> Result<Option<String>, Box<dyn Error>> {
     let Response::Array(pair) = node.try_call(&["CONFIG", "GET", directive])? else { return Ok(None) };
     let [_, Response::Text(value)] = &pair[..] else { return Ok(None) };
     Ok(Some(String::from_utf8_lossy(value).into_owned()))

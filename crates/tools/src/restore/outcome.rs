@@ -1,5 +1,6 @@
 //! What has become of the keys, and the report on it.
 
+use crate::terminal::{printable, printable_message};
 use rdb::file::LeftOut;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +13,8 @@ pub struct Outcome {
     pub restored: u64,
     pub existing: u64,
     pub expired: u64,
+    /// The libraries, indexes and aliases that the target has in another form, and keeps.
+    pub kept_definitions: BTreeSet<String>,
     /// Why the target may lack data, although no key has failed.
     pub losses: BTreeSet<String>,
     /// How many keys have failed with each error, and the names of the first ones.
@@ -21,10 +24,10 @@ pub struct Outcome {
 impl Outcome {
     /// Notes a key that could not be written.
     pub fn fail(&mut self, key: &[u8], error: &str) {
-        let (count, names) = self.failed.entry(error.to_owned()).or_default();
+        let (count, names) = self.failed.entry(printable_message(error)).or_default();
         *count += 1;
         if names.len() < NAMES {
-            names.push(String::from_utf8_lossy(key).into_owned());
+            names.push(printable(key));
         }
     }
 
@@ -42,7 +45,10 @@ impl Outcome {
             let (count, names) = self.failed.entry("no Ringslot node has such values".into()).or_default();
             *count += left_out.keys();
             names.extend(
-                left_out.first().iter().map(|left_out| format!("{} ({})", left_out.key, left_out.lack)),
+                left_out
+                    .first()
+                    .iter()
+                    .map(|left_out| format!("{} ({})", printable(left_out.key.as_bytes()), left_out.lack)),
             );
         }
     }
@@ -71,6 +77,9 @@ impl Outcome {
         let mut text = format!("Restored keys: {}. Libraries of functions: {libraries}.\n", self.restored);
         if self.existing > 0 {
             text += &format!("Keys that were there already, and stay as they are: {}.\n", self.existing);
+        }
+        for subject in &self.kept_definitions {
+            text += &format!("The target's {subject} differs from the backup's, and stays as it is.\n");
         }
         if self.expired > 0 {
             text += &format!("Keys that have expired since the backup: {}.\n", self.expired);

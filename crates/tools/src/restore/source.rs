@@ -4,6 +4,7 @@ use crate::backup::manifest::{BackupFile, Manifest};
 use crate::key_reader::{Found, KeyReader, Stop, Visit, LONGEST_STRING};
 use crate::native_reader;
 use crate::progress::Progress;
+use crate::terminal::printable_message;
 use rdb::file::{Inspector, LeftOut, Unreadable};
 use slot::{SlotRange, SlotSet};
 use std::error::Error;
@@ -27,8 +28,9 @@ pub struct Source {
 impl Source {
     /// Returns the files that a path stands for, the earliest snapshot first. Fails unless all of them are whole.
     pub fn find(from: &Path, progress: &Progress) -> Result<Vec<Source>, Box<dyn Error>> {
-        let refuse =
-            |path: &Path, why: &dyn Display| format!("{}: {why}. Nothing was restored.", path.display());
+        let refuse = |path: &Path, why: &dyn Display| {
+            printable_message(format!("{}: {why}. Nothing was restored.", path.display()))
+        };
         let Some(path) = Manifest::find(from) else {
             return Ok(vec![Source::of_snapshot(from, progress).map_err(|why| refuse(from, &why))?]);
         };
@@ -51,6 +53,17 @@ impl Source {
     /// Returns whether a key of this file is in a slot that belonged to another node.
     pub fn is_stray(&self, key: &[u8]) -> bool {
         self.slots.as_ref().is_some_and(|slots| !slots.contains(slot::slot_of(key)))
+    }
+
+    /// Returns whether no key can be in two of these files, apart from stray keys.
+    pub fn are_disjoint(files: &[Source]) -> bool {
+        let mut seen = SlotSet::new();
+        let mut is_new = |slots: &SlotSet| {
+            let is_new = !seen.intersects(slots);
+            seen.union_with(slots);
+            is_new
+        };
+        files.len() == 1 || files.iter().all(|file| file.slots.as_deref().is_some_and(&mut is_new))
     }
 
     fn of_snapshot(path: &Path, progress: &Progress) -> Result<Source, Box<dyn Error>> {

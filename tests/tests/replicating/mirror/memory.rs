@@ -44,6 +44,20 @@ fn a_second_copy_makes_room_first(flags: &[&str]) {
     finish_equal(start(), &[&source], &[&target]);
 }
 
+#[test]
+fn a_sample_for_an_evicted_series_makes_no_further_keys() {
+    let (source, target) = (setup().start(), setup().with("ts-compaction-policy", "max:1s:0s").start());
+    run(&source, "TS.ADD load 1 1");
+    let mut mirror = Mirror::between(&source, &target, &["--allow-evictions"]).following();
+    run(&target, "DEL load");
+    run(&source, "TS.ADD load 2 2");
+    mirror.until("the series is back", |_| {
+        let samples = target.client().call(&args("TS.RANGE load - +"));
+        (samples == run(&source, "TS.RANGE load - +")).then_some(()).ok_or(format!("{samples:?}"))
+    });
+    assert_eq!(run(&target, "KEYS load*").items().len(), 1);
+}
+
 fn a_full_target_is_replaced(flags: &[&str]) {
     let (source, target) = pair();
     run(&source, "DEBUG POPULATE 400");

@@ -126,6 +126,11 @@ impl Catalog {
         (words.len() >= 3 && matches!(&words[0][..], b"FT.CREATE" | b"FT.ALIASUPDATE")).then_some(words)
     }
 
+    /// Returns the arguments of FT.CREATE as files store them, or `None` if they define no index.
+    pub fn stored_arguments<'a>(arguments: impl Iterator<Item = &'a [u8]>) -> Option<Vec<Vec<u8>>> {
+        Definition::parse(arguments).ok().map(|definition| definition.arguments())
+    }
+
     /// Returns the commands that remove what the `stored` commands of a file do not have.
     pub fn removals(&self, stored: &[Vec<Vec<u8>>]) -> Vec<Vec<Vec<u8>>> {
         let lacks =

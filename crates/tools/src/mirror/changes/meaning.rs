@@ -183,6 +183,11 @@ impl<'a> Write<'a> {
         self.row.name.starts_with("json.")
     }
 
+    /// Returns whether the command makes a time series if its key is missing.
+    pub fn may_make_series(self) -> bool {
+        matches!(self.row.name, "ts.add" | "ts.incrby" | "ts.decrby")
+    }
+
     /// Returns the expiry that the command gives to its keys or their fields. An unknown time is `u64::MAX`.
     pub fn expiry(self) -> Option<(Part, u64)> {
         let time = |at: usize| number(self.args.try_get(at)).unwrap_or(u64::MAX);

@@ -14,6 +14,7 @@ use crate::mirror::key::Key;
 use crate::mirror::marker::{self, Marker};
 use crate::mirror::nodes::{Listing, Pipeline, Side};
 use crate::mirror::tracker::{Tracker, Verdict};
+use crate::terminal::printable;
 use resp::{write_command, Response};
 use slot::{Slot, SlotSet};
 use std::time::{Duration, Instant};
@@ -169,7 +170,7 @@ impl Replay<'_> {
                 Meaning::Nothing => {}
                 Meaning::Unknown => {
                     let key = Key::new(*database, args.try_get(1).unwrap_or_default());
-                    let name = args.get(0).escape_ascii();
+                    let name = printable(args.get(0));
                     return Err(Fault::Fatal(format!(
                         "Cannot carry {key}: the mirror does not know the effect of {name}."
                     )));
@@ -299,9 +300,18 @@ impl Replay<'_> {
         let node = &self.target.nodes()[place.node];
         // Such a node would give some writes of JSON the effect that they have in Valkey.
         let reads_otherwise = node.announces_valkey() && write.is_on_json();
+        // Rule 2 mends a series that the target has lost, but not the further keys that its policy makes.
+        let may_make_strays =
+            node.compacts_new_series && write.may_make_series() && self.may_be_missing(write.args.get(1));
         write.can_be_replayed(self.is_from_ringslot && node.is_ringslot && !reads_otherwise)
+            && !may_make_strays
             && !is_too_late(write, self.since)
             && node.limits.allow((0..write.args.len()).map(|at| write.args.get(at).len()))
+    }
+
+    /// Returns whether the target may have lost a key by expiry or eviction.
+    fn may_be_missing(&self, name: &[u8]) -> bool {
+        self.allows_evictions || self.expiries.may_expire_after(name, Part::Key, self.since_ms)
     }
 
     /// Plans a write, whose bytes `encode` appends, behind the questions of rule 2.
@@ -327,9 +337,7 @@ impl Replay<'_> {
     fn watch_expiry(&mut self, sent: Sent<'_>, reads: bool, place: Place, outgoing: &mut Outgoing<'_>) {
         let (write, expiry) = (sent.write, sent.write.expiry());
         sent.for_each_key(|name, _| {
-            if reads
-                && (self.allows_evictions || self.expiries.may_expire_after(name, Part::Key, self.since_ms))
-            {
+            if reads && self.may_be_missing(name) {
                 write_command(outgoing.push(place, Tag::TimeToLive), [b"PTTL", name]);
             }
             if let Some((part, at_ms)) = expiry {

@@ -2,6 +2,7 @@
 
 use super::Feed;
 use crate::mirror::fault::{Fault, Step};
+use crate::terminal::printable;
 use resp::{Args, Batch, Limits, Partial, MAX_OFFSET};
 
 /// About how many bytes a batch has. The target answers one batch before it gets the next.
@@ -55,9 +56,7 @@ impl Stream {
         };
         let mut batch = Batch::new();
         resp::parse(&self.unfinished, &mut Partial::default(), &limits, any, &mut batch).map_err(
-            |error| {
-                Fault::Fatal(format!("The source's stream cannot be read: {}", error.text().escape_ascii()))
-            },
+            |error| Fault::Fatal(format!("The source's stream cannot be read: {}", printable(&error.text()))),
         )?;
         let is =
             |index: usize, name: &[u8]| batch.args(&self.unfinished, index).get(0).eq_ignore_ascii_case(name);

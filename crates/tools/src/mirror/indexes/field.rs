@@ -1,6 +1,7 @@
 //! A field of a schema, as an item of `attributes` in FT.INFO describes it.
 
-use super::settings::{counted, option, shown, Settings};
+use super::settings::{counted, option, Settings};
+use crate::terminal::quoted;
 use resp::Response;
 
 /// The options without a value. Redis wants the last three behind all others.
@@ -40,7 +41,7 @@ impl Field {
         let (path, name) = (settings.required("IDENTIFIER")?, settings.required("ATTRIBUTE")?);
         let kind = settings.required("TYPE")?.to_ascii_uppercase();
         let options = options(settings, &kind, is_hash)
-            .map_err(|reason| format!("in the field {}, {reason}", shown(&name)))?;
+            .map_err(|reason| format!("in the field {}, {reason}", quoted(&name)))?;
         Ok(Field { name, path, kind, options })
     }
 
@@ -65,7 +66,7 @@ fn options(mut settings: Settings<'_>, kind: &[u8], is_hash: bool) -> Result<Vec
         b"NUMERIC" | b"GEO" => Vec::new(),
         b"GEOSHAPE" => vec![settings.required("COORD_SYSTEM")?],
         b"VECTOR" => vector(&mut settings)?,
-        _ => return Err(format!("the type {} is unknown", shown(kind))),
+        _ => return Err(format!("the type {} is unknown", quoted(kind))),
     };
     let flags: Vec<&str> = FLAGS.into_iter().filter(|flag| settings.flag(flag)).collect();
     // Elsewhere UNF has no effect, and Redis adds it by itself or refuses it.
@@ -78,7 +79,7 @@ fn options(mut settings: Settings<'_>, kind: &[u8], is_hash: bool) -> Result<Vec
 fn vector(settings: &mut Settings<'_>) -> Result<Vec<Vec<u8>>, String> {
     let algorithm = settings.required("ALGORITHM")?.to_ascii_uppercase();
     if !matches!(&algorithm[..], b"FLAT" | b"HNSW") {
-        return Err(format!("the algorithm {} is not supported", shown(&algorithm)));
+        return Err(format!("the algorithm {} is not supported", quoted(&algorithm)));
     }
     let mut out = Vec::new();
     for (name, told_as) in [("TYPE", "DATA_TYPE"), ("DIM", "DIM"), ("DISTANCE_METRIC", "DISTANCE_METRIC")] {

@@ -122,8 +122,3 @@ pub fn counted(name: impl Into<Vec<u8>>, values: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
 pub fn missing(name: &str) -> String {
     format!("FT.INFO of this server does not tell {name}")
 }
-
-/// Returns a user's name for a message, in quotes and without control characters.
-pub fn shown(name: &[u8]) -> String {
-    format!("{:?}", String::from_utf8_lossy(name))
-}

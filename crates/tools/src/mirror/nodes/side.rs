@@ -9,7 +9,8 @@ use super::{Info, Pipeline, Url};
 use crate::client::{Address, Client, ANSWER_WITHIN};
 use crate::members::{self, ranges, Primary};
 use crate::mirror::fault::{Fault, Step};
-use crate::restore::abilities::{Formats, Limits};
+use crate::restore::abilities::{setting, Formats, Limits};
+use crate::terminal::printable;
 use resp::{write_command, Response};
 use slot::{Slot, SlotSet, SLOT_COUNT};
 use std::collections::{BTreeMap, VecDeque};
@@ -42,6 +43,8 @@ pub struct Node {
     pub tells_expiry: bool,
     /// Whether a command may have keys of several slots.
     pub crosses_slots: bool,
+    /// Whether the node has a `ts-compaction-policy`, so that a sample for a missing series makes further keys.
+    pub compacts_new_series: bool,
 }
 
 pub(super) struct Connection {
@@ -51,6 +54,7 @@ pub(super) struct Connection {
     pub highest_database: u64,
     limits: Limits,
     crosses_slots: bool,
+    compacts_new_series: bool,
     is_only_writer: bool,
 }
 
@@ -212,7 +216,7 @@ impl Side {
     pub fn ask<A: AsRef<[u8]>>(&mut self, node: usize, database: u64, args: &[A]) -> Step<Response> {
         match self.call(node, database, args) {
             Response::Error(error) => {
-                let (address, command) = (&self.nodes[node].address, args[0].as_ref().escape_ascii());
+                let (address, command) = (&self.nodes[node].address, printable(args[0].as_ref()));
                 Err(Fault::of_reply(format!("{command} fails at {address} of the {}", self.name), &error))
             }
             reply => Ok(reply),
@@ -388,8 +392,16 @@ impl Side {
             client.try_call(&["CLIENT", "NO-TOUCH", if writes { "OFF" } else { "ON" }])?;
             let limits = Limits::of_all([&mut client].into_iter())?;
             let crosses_slots = !self.is_cluster() || writes && may_cross_slots(&mut client)?;
-            let connection =
-                Connection { client, highest_database: 0, limits, crosses_slots, is_only_writer: false };
+            let compacts_new_series = writes
+                && setting(&mut client, "ts-compaction-policy")?.is_some_and(|rules| !rules.is_empty());
+            let connection = Connection {
+                client,
+                highest_database: 0,
+                limits,
+                crosses_slots,
+                compacts_new_series,
+                is_only_writer: false,
+            };
             self.connections.insert(address.clone(), connection);
         }
         Ok(self.connections.get_mut(address).expect("the connection was just made"))
@@ -470,6 +482,7 @@ fn read_node(
         is_ringslot: !info.text("ringslot_version").is_empty(),
         tells_expiry: major >= Some(7),
         crosses_slots: connection.crosses_slots,
+        compacts_new_series: connection.compacts_new_series,
         info,
     })
 }
