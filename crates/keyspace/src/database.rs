@@ -32,6 +32,12 @@ impl Tables {
     pub fn iter(&self) -> impl Iterator<Item = &Table> {
         self.0.iter().flatten().flat_map(|tables| tables.iter())
     }
+
+    /// Returns the same, each with its slot.
+    pub fn numbered(&self) -> impl Iterator<Item = (Slot, &Table)> {
+        let numbered = (0..GROUPS).flat_map(|group| (group * GROUP..).zip(self.of_group(group)));
+        numbered.filter_map(|(index, table)| Some((Slot::new(index as u16)?, table)))
+    }
 }
 
 impl Index<usize> for Tables {
@@ -159,5 +165,22 @@ impl Database {
     pub fn review_expiry(&mut self, group: usize) {
         let volatile = self.slots.of_group(group).iter().filter(|table| table.volatile > 0);
         self.next_expiries[group] = volatile.map(|table| table.next_expiry).min().unwrap_or(u64::MAX);
+    }
+
+    /// Panics unless the counts and times of the groups and of the database agree with those of the tables.
+    pub fn check_invariants(&self) {
+        for group in 0..GROUPS {
+            let (mut keys, mut volatile, mut partly) = (0, 0, PartlyVolatile::NONE);
+            for table in self.slots.of_group(group) {
+                assert!(!table.is_hollow() && table.volatile <= table.keys);
+                assert!(table.volatile == 0 || self.next_expiries[group] <= table.next_expiry);
+                keys += table.keys as usize;
+                volatile += table.volatile as usize;
+                partly = partly + table.partly;
+            }
+            let counted = (self.groups[group], self.volatile_groups[group], self.partly_groups[group]);
+            assert_eq!(counted, (keys, volatile, partly));
+        }
+        assert_eq!((self.keys, self.volatile), (self.groups.iter().sum(), self.volatile_groups.iter().sum()));
     }
 }

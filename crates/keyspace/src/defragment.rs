@@ -151,6 +151,16 @@ impl Defragmenter {
         self.rounds.iter().any(|round| round.next != NextStep::BeginRound)
     }
 
+    /// Panics unless each of these slices has a round, and that round will end the evacuation of those that have one.
+    pub fn check_invariants(&self, slices: u64, with_evacuation: u64) {
+        assert!(self.rounds.iter().map(|round| round.slice).eq(slot::ones(slices)));
+        for round in self.rounds.iter().filter(|round| with_evacuation >> round.slice & 1 == 1) {
+            let is_outside =
+                matches!(round.next, NextStep::BeginRound | NextStep::Survey(_) | NextStep::Trim);
+            assert!(!is_outside, "slice {} has memory that nothing would use again", round.slice);
+        }
+    }
+
     fn position(&self, slice: u8) -> usize {
         self.rounds.partition_point(|round| round.slice < slice)
     }

@@ -109,7 +109,7 @@ impl Entry<'_> {
         }
     }
 
-    fn boxed_memory(self) -> usize {
+    pub(crate) fn boxed_memory(self) -> usize {
         match self.value() {
             ValueRef::Str(string) => string.shared.map_or(0, buffer_memory),
             ValueRef::List(ListRef::Large(list)) => list.memory(),

@@ -114,6 +114,16 @@ impl ExpiryWalk {
         self.begun.extend(tables.0);
     }
 
+    /// Returns the time from which the walk looks at a place again, whatever the time of its table is.
+    pub fn next_visit(&self, db: u16, place: Place) -> u64 {
+        match self.begun.get(&(db, place.slot.get())) {
+            Some(begun) if crate::Cursor::of(place).prefix() < begun.prefix => begun.earliest,
+            // The walk will come to the place.
+            Some(_) => 0,
+            None => u64::MAX,
+        }
+    }
+
     /// Forgets how far the walk is in its tables: a planted bug.
     pub fn begin_anew(&mut self) {
         self.begun.values_mut().for_each(|begun| begun.prefix = 0);

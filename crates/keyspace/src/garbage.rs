@@ -173,6 +173,14 @@ impl Garbage {
             + usize::from(self.going.is_some() && !self.was_kept)
     }
 
+    /// Panics unless the count of bytes is the sum over the values that wait.
+    pub fn check_invariants(&self) {
+        let buffers = self.buffers.iter().map(|buffer| buffer.capacity());
+        let going = self.going.iter().map(|(buffer, gone)| buffer.capacity() - gone);
+        let collections = self.collections.iter().map(|(_, bytes)| *bytes);
+        assert_eq!(self.bytes, buffers.chain(going).chain(collections).sum::<usize>());
+    }
+
     /// Frees a piece of a huge buffer or of a collection. Returns whether there was one.
     pub fn step(&mut self) -> bool {
         if !self.is_much() {

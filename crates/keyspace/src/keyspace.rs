@@ -909,6 +909,11 @@ impl Keyspace {
         self.defragmenter.ask_for_trim();
     }
 
+    /// Lets the next round of [`Keyspace::defragment`] give back all that it can, because the keys have shrunk for good.
+    pub fn defragment_thoroughly(&mut self) {
+        self.defragmenter.ask_to_be_thorough();
+    }
+
     /// Lets [`Keyspace::defragment`] move large records out of sparse pages of the general allocator. The caller repeats this
     /// while that allocator wastes much memory.
     pub fn gather_large(&mut self, is_sparse: IsSparse) {

@@ -17,6 +17,7 @@ mod entry;
 mod evict;
 mod expire;
 mod garbage;
+mod invariants;
 mod keyspace;
 mod labels;
 mod lend;

@@ -309,6 +309,29 @@ impl Memory {
         MemoryUse { used: self.used, records, tables, large, mapped, unused: mapped - records - tables }
     }
 
+    /// Panics unless the rules of the memory and its arenas hold. Returns the slices in which something is being evacuated.
+    pub(crate) fn check_invariants(&self) -> u64 {
+        let (mut slices, mut with_evacuation, mut used) = (0, 0, self.large.iter().sum::<i64>());
+        for (slice, arena) in
+            (0..).zip(&self.arenas).filter_map(|(slice, arena)| Some((slice, arena.as_ref()?)))
+        {
+            slices |= 1 << slice;
+            with_evacuation |= u64::from(arena.check_invariants(slice)) << slice;
+            used += arena.used();
+        }
+        assert_eq!((self.slices, self.used), (slices, used));
+        assert!(!self.node.common().check_invariants(COMMON), "the common arena has no rounds");
+        let is_here = |slice: u8| slices >> slice & 1 == 1;
+        let first = slot::ones(slices).next().unwrap_or(COMMON);
+        assert_eq!(
+            self.owner_of_row,
+            self.slice_of_row.map(|slice| if is_here(slice) { slice } else { first })
+        );
+        assert!(self.returned.iter().all(|chain| is_here(chain.owner)));
+        assert!(self.foreign.iter().all(|chain| !is_here(chain.owner)));
+        with_evacuation
+    }
+
     /// Returns whether to ask for a populated chunk: the arena that was used last will need one soon, and none is on its way.
     pub(crate) fn poll_chunk_request(&mut self) -> bool {
         let is_needed = self.spare.is_none() && self.current_arena().is_some_and(Arena::wants_chunk);

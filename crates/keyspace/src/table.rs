@@ -20,6 +20,7 @@
 
 #![allow(unsafe_code)]
 
+mod invariants;
 mod segment;
 
 use crate::keyspace::Moves;
@@ -669,6 +670,7 @@ mod tests {
                 "{} bytes, {shared} bits",
                 memory.arena(0).heaps[0].used
             );
+            table.check_invariants(&rehash, &mut |_, _| ());
             let mut walked = Vec::new();
             let mut at = 0;
             while at >> PREFIX_BITS == 0 {

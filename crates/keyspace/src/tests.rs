@@ -172,6 +172,7 @@ fn duel(seed: u64, count: u8, steps: usize, names: u64, tagged: bool) {
         while cores.0[core].background(100) {}
         cores.send_frees(core, 0);
     }
+    cores.0.iter().for_each(Keyspace::check_invariants);
     let elsewhere: i64 = cores.0[1..].iter().map(Keyspace::used_memory).sum();
     let keys = &mut cores.0[0];
     for db in 0..2 {

@@ -205,7 +205,7 @@ impl Keyspace {
         let has_freed_much = walk.freed > self.memory.used() / WORTH_DEFRAGMENTING;
         if has_freed_much {
             walk.freed = 0;
-            self.defragmenter.ask_to_be_thorough();
+            self.defragment_thoroughly();
         }
         has_freed_much
     }

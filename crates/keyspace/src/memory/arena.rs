@@ -64,6 +64,13 @@ impl Arena {
         self.slab.resident() + self.heaps[0].resident() + self.heaps[1].resident()
     }
 
+    /// Panics unless the rules of the slab and the heaps hold. Returns whether something of them is being evacuated.
+    pub(super) fn check_invariants(&self, owner: u8) -> bool {
+        self.slab.check_invariants(owner)
+            | self.heaps[0].check_invariants(owner)
+            | self.heaps[1].check_invariants(owner)
+    }
+
     /// Returns whether a populated chunk will be needed soon.
     pub(super) fn wants_chunk(&self) -> bool {
         self.slab.free_pages < PAGES / 8 && !self.slab.is_small()

@@ -19,6 +19,8 @@
 
 #![allow(unsafe_code)]
 
+mod invariants;
+
 use super::take_chunk;
 use crate::chunk::{give_pages_back, keep_small, system_page, Chunk, CHUNK};
 use std::ptr::{null_mut, NonNull};
