@@ -593,6 +593,7 @@ impl Keyspace {
     /// Does the same for a key that no command names, so that a snapshot may lack it.
     pub(crate) fn remove_victim(&mut self, db: u16, at: Place, record: Record) {
         if self.garbage.kept.is_some() && !self.pins.has(db, at, record) {
+            self.index_labels(db, at, record, false);
             let removed = self.take_key(db, at, record);
             self.garbage.kept.get_or_insert_default().keys.push(removed);
         }

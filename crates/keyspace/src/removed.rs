@@ -142,11 +142,84 @@ impl Keyspace {
         }
     }
 
-    /// Takes the value out of a record, which then has to be freed or overwritten without a look at its value.
+    /// Takes the value out of a record, which then has to be freed or overwritten without a look at its value. The labels
+    /// stay in the index: if the record's table was removed, they are those of a newer key.
     pub(crate) fn take_key(&mut self, db: u16, place: Place, record: Record) -> RemovedKey {
         let (expiry, clock, memory) = (record.expiry(), record.clock(), record.entry().plain_memory());
-        self.index_labels(db, place, record, false);
         let (key, value) = (record.key().to_vec(), Arc::new(record.take_value(self.memory.of(place.slot))));
         RemovedKey { db, place, key, value, expiry, clock, memory }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::Cores;
+    use crate::{Demand, OwnedRecord, Victims, Worth};
+    use datatypes::extension::{Extension, Field, Kind, Label, Value};
+    use datatypes::gather::Gathering;
+
+    #[derive(Clone)]
+    struct Labelled([Label; 1]);
+
+    impl Value for Labelled {
+        fn labels(&self) -> &[Label] {
+            &self.0
+        }
+
+        fn kind(&self) -> &'static Kind {
+            unreachable!("the keyspace does not ask")
+        }
+
+        fn memory(&self) -> usize {
+            100
+        }
+
+        fn copy(&self) -> Box<dyn Value> {
+            Box::new(self.clone())
+        }
+
+        fn field(&self, _: usize) -> Option<Field<'_>> {
+            None
+        }
+
+        fn size(&self) -> u64 {
+            0
+        }
+
+        fn preview(&self, _: usize) -> Vec<u8> {
+            Vec::new()
+        }
+
+        fn gather(&mut self, _: &mut Gathering) {}
+
+        fn dismantle(&mut self, _: usize) -> bool {
+            true
+        }
+    }
+
+    #[test]
+    fn labels_leave_the_index_with_their_own_key_only() {
+        let mut keys = Cores::new(1).0.remove(0);
+        let at = keys.locate(b"series");
+        let store = |keys: &mut Keyspace| {
+            let value = OwnedValue::of(Extension::of(Labelled([(b"room"[..].into(), b"7"[..].into())])));
+            keys.put(0, at, b"series", OwnedRecord { value, expiry: None, clock: AccessClock::new(0) });
+        };
+        store(&mut keys);
+        keys.keep_removed();
+        keys.flush_all();
+        let mut table = keys.take_removed().tables.remove(0);
+
+        // The key is made again before the snapshot takes its old value.
+        store(&mut keys);
+        assert_eq!(keys.read_removed(&mut table, 10, |_| false, |_| true).len(), 1);
+        keys.free_table(table);
+        assert!(keys.next_labelled(0, at.slot, &[], None).is_some());
+
+        keys.keep_removed();
+        let victims = Victims { worth: Worth::Chance, only_volatile: false };
+        keys.evict(victims, 0, Demand { bytes: 1, steps: 1000, bar: 0 }, |_| true, |_, _| ());
+        assert_eq!((keys.take_removed().keys.len(), keys.next_labelled(0, at.slot, &[], None)), (1, None));
     }
 }
