@@ -740,6 +740,7 @@ impl Record {
             let to = memory.alloc_record(size);
             std::ptr::copy_nonoverlapping(self.0.as_ptr(), to.as_ptr(), size);
             memory.free_record(self.0, size);
+            memory.decompressed.clear();
             Some(Record(to))
         }
     }

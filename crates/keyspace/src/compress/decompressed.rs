@@ -3,7 +3,7 @@
 //! An [`Entry`] lends the bytes of its value for as long as it borrows the keyspace, and a command may hold several entries. So the
 //! bytes stay here until the keyspace is borrowed mutably.
 //!
-//! 1. A record is known by its address. So all is cleared when a compressed record is freed, and when slots arrive.
+//! 1. A record is known by its address. So all is cleared when a compressed record is freed or moved, and when slots arrive.
 //! 2. It is also cleared before a command reads another key, and after each command and turn. So it holds what one command needs at once.
 
 #![allow(unsafe_code)]

@@ -301,3 +301,23 @@ fn values_keep_their_dictionaries_from_core_to_core() {
     sum += cores[1].keys.compressed();
     assert_eq!(sum.values, 40);
 }
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_moved_value_does_not_read_as_the_one_that_had_its_place() {
+    let mut node = Node::with_sessions(3000);
+    for _ in 0..3 {
+        for number in 0..3000 {
+            let name = format!("session:{number}").into_bytes();
+            let entry = node.keys.find(0, node.keys.locate(&name), &name).expect("it is there");
+            assert!(entry.string().bytes() == session(number), "session {number}");
+        }
+        let (slab, mut pages) = (&mut node.keys.memory.arena(0).slab, Vec::new());
+        slab.survey(0, |page, class, _, _| pages.push((page, class)));
+        pages.into_iter().for_each(|(page, class)| slab.evacuate(page, class));
+        node.keys.expect_sparse_pages();
+        node.keys.gather_large(|_| false);
+        while !node.keys.defragment(10_000, |_| true).done {}
+    }
+    assert!(node.keys.stats().moves.moved_keys >= 9000);
+}
