@@ -150,12 +150,6 @@ impl Database {
         *of_group = at.min(*of_group);
     }
 
-    /// Returns a time before which nothing expires.
-    pub fn next_expiry(&self) -> u64 {
-        let groups = self.next_expiries.iter().zip(self.volatile_groups);
-        groups.filter(|(_, volatile)| *volatile > 0).map(|(at, _)| *at).min().unwrap_or(u64::MAX)
-    }
-
     /// Returns whether the time of a table in a group may be past.
     pub fn may_be_due(&self, group: usize, now_ms: u64) -> bool {
         self.next_expiries[group] < now_ms

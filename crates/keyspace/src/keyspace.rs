@@ -668,12 +668,6 @@ impl Keyspace {
         (0..self.setup.databases).filter(|&db| !self.is_empty(db)).collect()
     }
 
-    /// Returns a time before which no key or field expires, unless none has an expiry.
-    pub fn next_expiry(&self) -> Option<u64> {
-        let volatile = self.databases.iter().flatten().filter(|database| database.volatile > 0);
-        volatile.map(|database| database.next_expiry()).min()
-    }
-
     /// Returns the number of keys in a database that have an expiry, or fields with one.
     pub fn volatile_len(&self, db: u16) -> usize {
         self.databases[usize::from(db)].as_ref().map_or(0, |database| database.volatile)
