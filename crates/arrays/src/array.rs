@@ -194,6 +194,16 @@ impl Array {
         }
     }
 
+    /// Panics unless all invariants of the array hold. This looks at every element, and is for tests and fuzzers.
+    pub fn check_invariants(&self) {
+        assert_eq!(self.directory.check_invariants(), self.count);
+        assert_eq!(self.slices, self.slices_around(&(0..=LAST_INDEX)));
+        self.scan(0, LAST_INDEX, |_, item| {
+            assert!(!matches!(item, Item::Str(text) if parse_i64(text).is_some()), "rule 1");
+            true
+        });
+    }
+
     /// Returns whether the array has to be [made a ring](Array::as_ring) of this size before ARRING writes to it: it is longer,
     /// or it is shorter and has wrapped around.
     pub fn needs_resize(&self, size: u64) -> bool {

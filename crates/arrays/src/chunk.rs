@@ -277,6 +277,14 @@ impl Chunk {
         (self.last, self.count) = (next.last, self.count + next.count);
     }
 
+    /// Panics unless the rules hold, and the chunk knows its indexes and its count.
+    pub fn check_invariants(&self) {
+        assert!((1..=MOST_ENTRIES).contains(&self.count));
+        assert!(self.count == 1 || self.len() <= MOST_BYTES + 3 * HEAD_MAX);
+        assert_eq!((self.entry_at(0).gap, self.entries().count()), (0, self.count));
+        assert_eq!(self.entries().last().map(|(index, _)| index), Some(self.last));
+    }
+
     pub fn gather(&mut self, gathering: &mut Gathering) {
         gathering.block(&mut self.bytes);
     }

@@ -29,6 +29,16 @@ enum Chunks {
     Many(Vec<Vec<Chunk>>),
 }
 
+impl Chunks {
+    /// Counts the bytes of the groups and of the chunks' blocks.
+    fn memory(&self) -> usize {
+        match self {
+            Chunks::One(chunk) => chunk.memory(),
+            Chunks::Many(groups) => groups.iter().map(memory_of).sum(),
+        }
+    }
+}
+
 pub(crate) struct Directory {
     chunks: Chunks,
     /// The bytes of the groups and of the chunks' blocks.
@@ -45,11 +55,7 @@ impl Clone for Directory {
     fn clone(&self) -> Directory {
         // The blocks of a copy have no spare room.
         let chunks = self.chunks.clone();
-        let memory = match &chunks {
-            Chunks::One(chunk) => chunk.memory(),
-            Chunks::Many(groups) => groups.iter().map(memory_of).sum(),
-        };
-        Directory { chunks, memory }
+        Directory { memory: chunks.memory(), chunks }
     }
 }
 
@@ -187,6 +193,21 @@ impl Directory {
         };
         self.memory -= chunk.memory();
         chunk
+    }
+
+    /// Panics unless the rules of the directory and its chunks hold. Returns the number of elements.
+    pub fn check_invariants(&self) -> u64 {
+        if let Chunks::Many(groups) = &self.chunks {
+            assert!(groups.iter().all(|group| (1..=GROUP_MAX).contains(&group.len())));
+        }
+        assert_eq!(self.memory, self.chunks.memory());
+        let (mut count, mut least) = (0, 0);
+        for (_, chunk) in std::iter::successors(self.at(Place::default()), |&(place, _)| self.next(place)) {
+            chunk.check_invariants();
+            assert!(chunk.first >= least, "the chunks are in order");
+            (count, least) = (count + chunk.count as u64, chunk.last + 1);
+        }
+        count
     }
 
     /// Frees about so many chunks at the end. Returns whether at most one is left.

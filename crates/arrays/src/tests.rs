@@ -1,10 +1,9 @@
-//! An array against a map, and what Redis cannot be asked. `tests/tests/commands/arrays.rs` compares the rest with Redis.
+//! What Redis cannot be asked. `tests/tests/commands/arrays.rs` compares the rest with Redis, and the crate `structures` with a map.
 
 use crate::grep::{BadExpression, Grep, Test};
 use crate::{Array, Before, Item, KIND, LAST_INDEX};
 use datatypes::extension::{Field, Loaded, ReadField, Value};
 use datatypes::gather::Gathering;
-use std::collections::{BTreeMap, BTreeSet};
 
 struct Random(u64);
 
@@ -13,23 +12,6 @@ impl Random {
         self.0 = self.0.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);
         (self.0 >> 33) % bound
     }
-
-    fn value(&mut self) -> Vec<u8> {
-        match self.below(40) {
-            0 => vec![b'x'; self.below(6000) as usize],
-            1..=9 => vec![b'y'; self.below(200) as usize],
-            _ => ((self.below(512) as i64 - 256) << self.below(56)).to_string().into(),
-        }
-    }
-}
-
-fn scanned(array: &Array, from: u64, to: u64) -> Vec<(u64, Vec<u8>)> {
-    let mut all = Vec::new();
-    array.scan(from, to, |index, item| {
-        all.push((index, item.with_bytes(<[u8]>::to_vec)));
-        true
-    });
-    all
 }
 
 fn fields(array: &Array) -> Vec<ReadField> {
@@ -55,54 +37,6 @@ fn numbers(count: u64) -> Array {
     let mut array = Array::default();
     (0..count).for_each(|index| assert!(array.set_item(index, Item::Int(index as i64))));
     array
-}
-
-#[test]
-fn an_array_has_what_a_map_has() {
-    for (seed, base, span, stride) in
-        [(1, 0, 300, 1), (2, 0, 20_000, 1), (3, LAST_INDEX - 8_000 * 3_001, 8_000, 3_001)]
-    {
-        let (mut random, mut array, mut model) = (Random(seed), Array::default(), BTreeMap::new());
-        for step in 1..=30_000 {
-            let index = base + random.below(span + 1) * stride;
-            let range =
-                index..=index.saturating_add(stride * random.below(if step % 1000 == 0 { span } else { 3 }));
-            if step % 1000 == 0 || random.below(30_000) < step / 2 {
-                let gone: Vec<u64> = model.range(range.clone()).map(|(index, _)| *index).collect();
-                assert_eq!(array.remove(range), gone.len() as u64);
-                gone.iter().for_each(|index| drop(model.remove(index)));
-            } else {
-                let value = random.value();
-                assert_eq!(array.set(index, &value), model.insert(index, value).is_none());
-            }
-            assert_eq!(
-                array.get(index).map(|item| item.with_bytes(<[u8]>::to_vec)).as_ref(),
-                model.get(&index)
-            );
-            if step % 1000 == 999 {
-                assert!(scanned(&array, 0, LAST_INDEX).into_iter().eq(model.clone()));
-                assert!(scanned(&array, index, 0)
-                    .iter()
-                    .map(|(i, v)| (i, v))
-                    .eq(model.range(..=index).rev()));
-                assert_eq!(array.count(), model.len() as u64);
-                assert_eq!(array.length(), model.last_key_value().map_or(0, |(index, _)| index + 1));
-                let slices: BTreeSet<u64> = model.keys().map(|index| index >> 12).collect();
-                let loaded = load(&fields(&array)).expect("it has elements");
-                assert_eq!(
-                    (array.slices(12).used, array.slices(12)),
-                    (slices.len() as u64, loaded.slices(12))
-                );
-                assert_eq!(fields(&loaded), fields(&array));
-            }
-        }
-        array.remove(0..=LAST_INDEX);
-        assert_eq!(
-            (array.memory(), array.slices(12).used),
-            (Array::default().memory(), 0),
-            "all memory was counted"
-        );
-    }
 }
 
 #[test]

@@ -137,6 +137,38 @@ pub fn splice(record: &mut Vec<u8>, range: Range<usize>, parts: &[&[u8]], keeps_
     }
 }
 
+/// Panics unless the rules hold for a record, and each of its groups is a row of neighbours.
+pub fn check_invariants(record: &[u8]) {
+    let (text, Groups { entries, .. }) = open(record);
+    assert!(text.len() <= TEXT_MAX && record.len() <= record_bytes(text.len()));
+    assert!(entries.is_sorted_by(|a, b| Group::start_of(a) < Group::start_of(b)));
+    assert_eq!(check_groups(text, 0, entries), entries.len(), "each group begins at an item");
+}
+
+/// Checks the groups in a value that lies at this offset, and returns their number.
+fn check_groups(value: &[u8], offset: usize, entries: &[[u8; ENTRY]]) -> usize {
+    if !text::is_container(value) {
+        return 0;
+    }
+    let is_object = value[0] == b'{';
+    let items: Vec<&[u8]> = text::items(&value[1..value.len() - 1], is_object).collect();
+    let (mut start, mut found) = (offset + 1, 0);
+    for (rank, item) in items.iter().enumerate() {
+        if let Ok(at) = entries.binary_search_by_key(&start, Group::start_of) {
+            let group = Group::decode(&entries[at]);
+            let row = &items[rank..rank + group.items];
+            assert_eq!(group.end + 1, start + row.iter().map(|item| item.len() + 1).sum::<usize>());
+            let mut names = row.iter().map(|item| text::name_of(text::split_item(item, is_object).0));
+            assert!(!is_object || names.all(|name| group.names & name_bit(name) != 0));
+            found += 1;
+        }
+        let (label, inner) = text::split_item(item, is_object);
+        found += check_groups(inner, start + label.len(), entries);
+        start += item.len() + 1;
+    }
+    found
+}
+
 /// A place among the items of an array or object that is text.
 #[derive(Clone)]
 pub struct Cursor<'a> {

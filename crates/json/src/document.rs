@@ -47,6 +47,39 @@ pub fn view_large(value: &dyn Value) -> Option<Json<'_>> {
     value.downcast::<Document>().map(|document| document.root.json())
 }
 
+/// Panics unless a value is a document for which all invariants hold. This reads all of it, and is for tests and fuzzers.
+pub fn check_invariants(value: ExtensionRef<'_>) {
+    let root = view(value).expect("the value is a document");
+    let mut text = Vec::new();
+    root.print(&mut text);
+    assert_eq!(text.len(), root.text_len());
+    let mut parser = Parser::new(Spelling::AsWritten, usize::MAX, Vec::new());
+    parser.run(&text, usize::MAX).expect("the text is valid");
+    assert!(
+        matches!(parser.finish(), Parsed::Text(normalized) if normalized == text),
+        "the text is normalized"
+    );
+    check_lookups(root);
+    match value {
+        ExtensionRef::Compact(_, record) => compact::check_invariants(record),
+        ExtensionRef::Large(_) => {
+            value.downcast::<Document>().expect("it has a root").root.check_invariants()
+        }
+    }
+}
+
+/// Checks that every value within this one is found by its rank, and by its name.
+fn check_lookups(value: Json<'_>) {
+    let is_same =
+        |a: Json<'_>, b: Json<'_>| a.text().map(std::ptr::from_ref) == b.text().map(std::ptr::from_ref);
+    for (rank, child) in value.children().enumerate() {
+        assert!(value.child(rank).is_some_and(|found| is_same(found, child.value)));
+        let found = value.member(child.name).map(|(rank, found)| (rank, is_same(found, child.value)));
+        assert_eq!(found, value.is_object().then_some((rank, true)));
+        check_lookups(child.value);
+    }
+}
+
 /// Makes a document of a text.
 pub fn parse_document(input: &[u8]) -> Result<Extension, Error> {
     let mut parser = parser_for(input, Spelling::Shortest);

@@ -1,6 +1,5 @@
-//! Tests of the parser and of the forms. `tests/model.rs` has random writes, and `tests/paths.rs` has paths.
+//! Tests of the parser and of the forms. `tests/paths.rs` has paths, and the crate `structures` has random writes.
 
-mod model;
 mod paths;
 
 use crate::*;
@@ -240,5 +239,14 @@ fn arrays_of_floats_have_to_fit_into_their_type() {
         assert_eq!(parse(name, fits), Ok(fits.into()));
         assert_eq!(parse(name, overflows), Err(Error::OutOfRange));
         assert!(parse("fp64", overflows).is_ok());
+    }
+}
+
+proptest::proptest! {
+    #[test]
+    fn a_number_is_spelled_as_its_value_is_printed(written in r"-?(0|[1-9][0-9]{0,17})(\.0{0,7}[0-9]{1,12})?") {
+        let mut printed = Vec::new();
+        Number::read(written.as_bytes()).print(&mut printed);
+        proptest::prop_assert_eq!(fragment(&written).text, printed);
     }
 }

@@ -125,6 +125,14 @@ impl Node {
         }
     }
 
+    /// Panics unless the rules hold for the node and all nodes in it.
+    pub fn check_invariants(&self) {
+        match self {
+            Node::Leaf(leaf) => assert_eq!(leaf.string_len, Json::of(&leaf.text).string_len().unwrap_or(0)),
+            Node::Container(container) => container.check_invariants(),
+        }
+    }
+
     fn part(&self, index: usize) -> Option<Part<'_>> {
         match self {
             Node::Leaf(leaf) => (index == 0).then_some(Part::Bytes(&leaf.text)),

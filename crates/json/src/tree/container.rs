@@ -280,6 +280,26 @@ impl Container {
         false
     }
 
+    /// Panics unless the rules hold, and the ranks, sums and names agree with the pieces.
+    pub fn check_invariants(&self) {
+        assert_eq!(self.firsts.len(), self.pieces.len());
+        let mut len = 0;
+        for (piece, &first) in self.pieces.iter().zip(&self.firsts) {
+            piece.check_invariants(self.is_object);
+            assert_eq!(first as usize, len);
+            len += piece.len();
+        }
+        let sum = |of: fn(&Piece) -> usize| self.pieces.iter().map(of).sum();
+        assert_eq!(
+            (self.len, self.pieces_text, self.pieces_memory),
+            (len, sum(Piece::text_len), sum(Piece::memory))
+        );
+        match &self.names {
+            Some(names) => names.check_invariants(&self.pieces),
+            None => assert!(!self.is_object || len <= SEARCHED_MAX),
+        }
+    }
+
     /// Returns the piece of the item with this rank, and its index there. Behind the last item, that is a piece after the last.
     fn locate(&self, rank: usize) -> (usize, usize) {
         if rank >= self.len {

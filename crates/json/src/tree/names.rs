@@ -6,6 +6,7 @@
 //!
 //! A piece keeps its id while others come and go before it. The entries are in a B-tree, which grows without a pause.
 
+use super::piece::Piece;
 use crate::text::secret_hash;
 use std::collections::BTreeMap;
 
@@ -71,6 +72,19 @@ impl Names {
         for (index, &id) in self.ids.iter().enumerate().skip(from) {
             self.places[id as usize] = index as u32;
         }
+    }
+
+    /// Panics unless the entries are those of the members of these pieces, and each id is that of one piece or free.
+    pub fn check_invariants(&self, pieces: &[Piece]) {
+        let mut ids = [&self.ids[..], &self.free_ids].concat();
+        ids.sort_unstable();
+        assert!(self.ids.len() == pieces.len() && ids.into_iter().eq(0..self.places.len() as u32));
+        let mut expected = Names { ids: self.ids.clone(), ..Names::default() };
+        for (index, piece) in pieces.iter().enumerate() {
+            assert_eq!(self.places[self.ids[index] as usize] as usize, index);
+            piece.names(0..piece.len()).for_each(|name| expected.add(name, index));
+        }
+        assert!(self.entries == expected.entries && self.members == expected.members);
     }
 
     /// Frees about 4 KB of entries. Returns whether there were any.

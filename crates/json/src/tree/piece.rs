@@ -163,6 +163,21 @@ impl Piece {
         }
     }
 
+    /// Panics unless the piece has items within the limits, and knows where they begin.
+    pub fn check_invariants(&self, are_members: bool) {
+        assert_eq!(self.head().first(), Some(&b','));
+        match self {
+            Piece::Run(run) => {
+                assert!(run.text.len() <= 3 * (RUN_MAX + 1));
+                assert!(run.starts.iter().all(|&start| run.text[usize::from(start)] == b','));
+                let items = || (0..run.starts.len()).map(|index| run.item(index));
+                assert!(text::items(&run.text[1..], are_members).eq(items()));
+                assert!(items().all(|item| item.len() <= ITEM_MAX));
+            }
+            Piece::Large(large) => large.node.check_invariants(),
+        }
+    }
+
     pub fn gather(&mut self, gathering: &mut Gathering) {
         match self {
             Piece::Run(run) => {

@@ -2,6 +2,7 @@
 
 use crate::draw::Draw;
 use datatypes::collection::{Collection, Parts};
+use datatypes::extension::Extension;
 use datatypes::gather::Gathering;
 use rdb::{Dump, Limits, Restore, Value, ValueRef};
 
@@ -22,6 +23,14 @@ pub fn loaded_in_steps(value: ValueRef<'_>, version: u16, limits: &Limits, draw:
         if let Some(value) = restore.step(&payload, limits, budget).expect("it was dumped") {
             return value;
         }
+    }
+}
+
+/// Does the same for a value of a further type.
+pub fn loaded_extension(value: &Extension) -> Extension {
+    match loaded(ValueRef::Extension(value.as_ref()), &Limits::with_seed(0)) {
+        Value::Extension(value) => value,
+        _ => panic!("the type has changed"),
     }
 }
 

@@ -13,6 +13,7 @@
 
 mod copies;
 mod draw;
+mod keys;
 mod scan;
 mod upkeep;
 
@@ -37,20 +38,30 @@ macro_rules! structures {
     };
 }
 
+mod allocator;
+mod array;
+mod compact;
 mod dict;
 mod hash;
+mod json;
 mod list;
 mod listpack;
 mod set;
 mod sorted_set;
 mod stream;
+mod table;
 
 structures! {
+    allocator: 50,
+    array: 120,
+    compact: 150,
     dict: 100,
     hash: 100,
+    json: 30,
     list: 200,
     listpack: 100,
     set: 200,
     sorted_set: 200,
     stream: 300,
+    table: 50,
 }
