@@ -239,11 +239,10 @@ impl StreamLarge {
         self.last_entry_id().is_some_and(|last| last > id)
     }
 
-    /// Returns the first id that still has its place in a node, deleted or not, or the highest id if there is none.
-    /// Replicas get this id instead of that of an approximate MINID.
+    /// Returns the key of the first node, or the highest id if there is none. Replicas get this id instead of that of an
+    /// approximate MINID.
     pub fn first_place(&self) -> StreamId {
-        let mut entries = self.iter().with_deleted();
-        entries.next().map_or(StreamId::MAX, |entry| entry.id())
+        self.nodes.keys().next().copied().unwrap_or(StreamId::MAX)
     }
 
     /// Returns the nodes as payloads have them: key and listpack.
@@ -448,12 +447,9 @@ impl StreamLarge {
         self.counters.first_id = self.iter().next().map_or(StreamId::MIN, |entry| entry.id());
     }
 
-    /// Removes the nodes without live entries whose keys are above the last id. New entries would lie below these keys.
+    /// Removes the nodes whose keys are above the last id. They have no live entries, and new ones would lie below these keys.
     fn remove_empty_nodes_ahead(&mut self) {
-        while let Some((&master, node)) = self.nodes.last_key_value() {
-            if master <= self.counters.last_id || node.live() > 0 {
-                break;
-            }
+        while let Some(&master) = self.nodes.keys().next_back().filter(|&&key| key > self.counters.last_id) {
             self.remove_node(master);
         }
     }
@@ -540,12 +536,19 @@ impl StreamLarge {
 
 // These functions restore a stream from a payload. Each returns whether its arguments can be true.
 impl StreamLarge {
-    /// Adds a node of a payload after a complete check.
-    pub fn restore_node(&mut self, master: StreamId, bytes: Vec<u8>) -> bool {
+    /// Adds a node of a payload after a complete check. If its first entry is below its key, as XSETID can cause in Redis, that
+    /// entry's id becomes the key.
+    pub fn restore_node(&mut self, mut master: StreamId, bytes: Vec<u8>) -> bool {
+        let Some(mut node) = Node::validate(master, bytes) else { return false };
+        let (first, last) = node.span(master).unwrap_or((master, StreamId::MIN));
+        if first < master {
+            node.change_key(master, first);
+            master = first;
+        }
         if self.nodes.contains_key(&master) {
             return false;
         }
-        let Some(node) = Node::validate(master, bytes) else { return false };
+        self.counters.last_id = self.counters.last_id.max(last);
         self.counters.len += node.live();
         self.insert_node(master, node);
         true
@@ -576,11 +579,11 @@ impl StreamLarge {
             .take_if(|all| all.window() == Window::DEFAULT && all.added == 0 && all.messages() == 0);
     }
 
-    /// Sets the counters from a payload, after its nodes were added.
+    /// Sets the counters from a payload, after its nodes were added. A last id below an entry is raised.
     pub fn restore_counters(&mut self, counters: Counters) -> bool {
         let right = counters.len == self.counters.len;
         if right {
-            self.counters = counters;
+            self.counters = Counters { last_id: counters.last_id.max(self.counters.last_id), ..counters };
             self.remove_empty_nodes_ahead();
         }
         right

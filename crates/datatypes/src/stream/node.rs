@@ -27,6 +27,7 @@ use crate::gather::Gathering;
 use crate::listpack::{self, Item, Iter, Listpack, Pos};
 use crate::stored::{NodeBytes, Recoding, Storage};
 use compression::{Compressor, Savings};
+use std::iter::successors;
 
 const DELETED: i64 = 1;
 const SAME_FIELDS: i64 = 2;
@@ -99,8 +100,7 @@ impl Node {
                 .iter_from(view.master_fields)
                 .zip(pairs.clone())
                 .all(|(item, (field, _))| item.is(field));
-        let delta = (id.ms.wrapping_sub(master.ms) as i64, id.seq.wrapping_sub(master.seq) as i64);
-        self.write_entry(delta, pairs, count, same);
+        self.write_entry(to_delta(master, id), pairs, count, same);
     }
 
     fn write_entry<'a>(
@@ -163,6 +163,30 @@ impl Node {
         }
         let right = (seen_live, seen_deleted) == (count, deleted) && count.checked_add(deleted)? > 0;
         right.then_some(Node { bytes, live: count, deleted, storage: Storage::Plain })
+    }
+
+    /// Returns the ids of the first and the last live entry.
+    pub(super) fn span(&self, master: StreamId) -> Option<(StreamId, StreamId)> {
+        let bytes = self.bytes();
+        let view = NodeView::new(master, &bytes);
+        let first = successors(view.first(), |entry| view.after(entry)).find(|entry| !entry.deleted)?;
+        Some((first.id, view.last_live()?.id))
+    }
+
+    /// Writes the ids of a plain node as differences to another key.
+    pub(super) fn change_key(&mut self, from: StreamId, to: StreamId) {
+        let (view, mut bytes) = (NodeView::new(from, &self.bytes), listpack::create());
+        let mut entries = successors(view.first(), |entry| view.after(entry)).peekable();
+        let mut places = successors(view.pack.first(), |&pos| view.pack.next(pos));
+        while let Some(pos) = places.next() {
+            view.pack.get(pos).with_bytes(|element| listpack::push_back(&mut bytes, element));
+            if let Some(entry) = entries.next_if(|entry| entry.flags_at == pos) {
+                let (ms, seq) = to_delta(to, entry.id);
+                [ms, seq].into_iter().for_each(|number| listpack::push_back_int(&mut bytes, number));
+                places.nth(1);
+            }
+        }
+        self.bytes = bytes;
     }
 
     /// Marks the entry whose flags are at this place as deleted.
@@ -265,12 +289,9 @@ impl Node {
     pub(super) fn check_invariants(&self, master: StreamId) -> Option<StreamId> {
         let read = Node::validate(master, self.bytes().to_vec()).expect("the bytes are a node");
         assert_eq!((self.live, self.deleted, self.len()), (read.live, read.deleted, read.len()));
-        let view = NodeView::new(master, &read.bytes);
-        assert!(
-            view.seek(StreamId::MIN).is_none_or(|first| first.id >= master),
-            "an entry is below its node"
-        );
-        view.last_live().map(|last| last.id)
+        let (first, last) = read.span(master)?;
+        assert!(first >= master, "an entry is below its node");
+        Some(last)
     }
 }
 
@@ -288,6 +309,10 @@ fn skip(items: &mut Iter<'_>, count: usize) -> Option<()> {
         items.next()?;
     }
     Some(())
+}
+
+fn to_delta(master: StreamId, id: StreamId) -> (i64, i64) {
+    (id.ms.wrapping_sub(master.ms) as i64, id.seq.wrapping_sub(master.seq) as i64)
 }
 
 fn from_delta(master: StreamId, ms: i64, seq: i64) -> StreamId {

@@ -19,7 +19,6 @@ pub struct Entries<'a> {
     start: StreamId,
     end: StreamId,
     reversed: bool,
-    with_deleted: bool,
 }
 
 impl<'a> Entries<'a> {
@@ -33,13 +32,7 @@ impl<'a> Entries<'a> {
         let from = nodes.range(..=start).next_back().map_or(StreamId::MIN, |(&key, _)| key);
         // A range whose end lies before its start has no nodes.
         let nodes = if from <= end { nodes.range(from..=end) } else { nodes.range(end..end) };
-        Entries { nodes, current: None, start, end, reversed, with_deleted: false }
-    }
-
-    /// Includes deleted entries that still have their place.
-    pub(super) fn with_deleted(mut self) -> Entries<'a> {
-        self.with_deleted = true;
-        self
+        Entries { nodes, current: None, start, end, reversed }
     }
 
     /// Returns the next entry, whatever its id is.
@@ -71,7 +64,7 @@ impl<'a> Iterator for Entries<'a> {
     fn next(&mut self) -> Option<Entry<'a>> {
         loop {
             let entry = self.step()?;
-            if entry.deleted && !self.with_deleted {
+            if entry.deleted {
                 continue;
             }
             let (early, late) = (entry.id < self.start, entry.id > self.end);

@@ -161,3 +161,32 @@ fn a_node_whose_flags_are_strings_is_trimmed() {
     assert_eq!(loaded.trim(Trim::MaxLen(1), false, 0).removed, 2);
     loaded.check_invariants();
 }
+
+/// Returns the bytes of a node. These are its elements, with blanks between them.
+fn node_of(elements: &str) -> Vec<u8> {
+    let mut bytes = crate::listpack::create();
+    elements
+        .split_whitespace()
+        .for_each(|element| crate::listpack::push_back(&mut bytes, element.as_bytes()));
+    bytes
+}
+
+#[test]
+fn a_payload_whose_ids_are_below_its_key_and_above_its_last_id_stays_in_order() {
+    let (at, limits) = (|ms| StreamId::new(ms, 0), Limits { node_bytes: 0, node_entries: 4 });
+    let mut stream = Stream::new();
+    // The entry 5-0 is deleted, and 2-0 and 3-0 follow it.
+    assert!(stream.restore_node(at(5), node_of("2 1 1 f 0  3 0 0 a 4  2 -3 0 b 4  0 -2 0 1 g c 6")));
+    assert!(stream.restore_counters(Counters {
+        len: 2,
+        first_id: at(2),
+        last_id: at(1),
+        ..Counters::default()
+    }));
+    let added = [2, 4, 5].map(|ms| stream.add(NewId::Given(at(ms)), slices(&pairs(0)), limits, 0).is_ok());
+    assert_eq!(added, [false, true, true]);
+    stream.check_invariants();
+    let fields = [2, 3, 4, 5].map(|ms| pairs_of(&stream.get(at(ms)).unwrap()).remove(0));
+    let expected = [("f", "b"), ("g", "c"), ("field", "0"), ("field", "0")];
+    assert_eq!(fields, expected.map(|(field, value)| (field.into(), value.into())));
+}
