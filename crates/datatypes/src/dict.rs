@@ -43,6 +43,8 @@ mod tests;
 use crate::footprint::of_vector;
 use crate::gather::Gathering;
 use bucket::{Bucket, Entry, MOST_INLINE};
+#[cfg(test)]
+pub(crate) use keyed_hash::colliding;
 pub use keyed_hash::keyed_hash;
 pub(crate) use long::Longs;
 use std::{mem, ptr};

@@ -151,12 +151,11 @@ impl LongDouble {
         };
         // With equal exponents `a` is not the smaller one, because the order above includes the
         // mantissa.
-        let exact = if a.0 == b.0 { large + small } else { large.abs_diff(small) };
-        let negative = if large >= small { a.0 } else { b.0 };
+        let exact = if a.0 == b.0 { large + small } else { large - small };
         if exact == 0 {
             return Some(LongDouble::ZERO);
         }
-        Some(LongDouble { negative, size: round(exact, a.2 - ROOM, false) })
+        Some(LongDouble { negative: a.0, size: round(exact, a.2 - ROOM, false) })
     }
 
     /// Returns the number with 17 decimals but without zeros at the end, and zero without a sign.
@@ -536,9 +535,19 @@ mod tests {
 
     #[test]
     fn sums_are_those_of_the_x87_unit() {
-        // These are answers of redis-server 7.0.15 on x86-64.
+        // These are answers of Redis and Valkey on x86-64.
         for (a, b, want) in [
             ("10.50", "0.1", "10.6"),
+            ("1", "x", "NotAFloat"),
+            ("1", "inf", "NotFinite"),
+            ("-0", "-0", "0"),
+            ("1", "-1e-60", "1"),
+            ("0x1p-18", "0", "0.00000381469726562"),
+            ("0x3p-18", "0", "0.00001144409179688"),
+            ("0x10000000000000001.00000000000000001", "0", "18446744073709551618"),
+            ("0x10000000000000001.00000000000000000", "0", "18446744073709551616"),
+            ("0x0p5", "1", "1"),
+            ("0x1p-16600", "1", "NotAFloat"),
             ("5.0e3", "2.0e2", "5200"),
             ("0.1", "0.2", "0.3"),
             ("3.0", "1.000000000000000005", "4.00000000000000001"),

@@ -53,6 +53,12 @@ pub fn keyed_hash(seed: u64, bytes: &[u8]) -> u64 {
     fold(product as u64 ^ P0 ^ len as u64, (product >> 64) as u64 ^ P2 ^ seed)
 }
 
+/// Returns one of many keys that have the same hash. Only who knows the seed can make them.
+#[cfg(test)]
+pub(crate) fn colliding(seed: u64, number: u64) -> Vec<u8> {
+    [seed.rotate_left(32) ^ P1, number].map(u64::to_le_bytes).concat()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

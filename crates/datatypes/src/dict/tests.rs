@@ -246,3 +246,12 @@ fn a_bucket_that_is_hit_all_the_time_takes_long_entries() {
     }
     assert_eq!(dict.longs.memory(), 0);
 }
+
+#[test]
+fn keys_with_one_hash_make_few_buckets() {
+    let mut dict = Dict::new(9);
+    // Splits begin when the bucket is huge, and go on with each change.
+    (0..1000).for_each(|nth| _ = dict.insert(&colliding(9, nth % 100), &[7; 200]));
+    dict.check_invariants();
+    assert!(dict.len() == 100 && dict.buckets <= 8 * 100 + SPLITS_MOST, "{} buckets", dict.buckets);
+}

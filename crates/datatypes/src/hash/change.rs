@@ -118,7 +118,7 @@ impl Hash {
         limits: &Limits,
     ) -> bool {
         let longest = field.len().max(value.len());
-        if longest > limits.listpack_value || longest > flat::MOST_BYTES && self.flat_bytes().is_some() {
+        if longest > limits.listpack_value {
             self.become_hashtable(1, longest, limits);
         }
         if let SetExpiry::At(_) = expiry {

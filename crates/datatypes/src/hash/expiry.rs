@@ -103,3 +103,20 @@ fn time_of(bytes: &[u8]) -> u64 {
     all[..TIME].copy_from_slice(bytes);
     u64::from_le_bytes(all)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_with_one_hash_and_one_time_expire_both() {
+        let mut expiries = Expiries::new(1);
+        let fields = [0, 1].map(|number| crate::dict::colliding(expiries.times.seed(), number));
+        fields.iter().for_each(|field| expiries.set(field, 5));
+        for field in &fields {
+            assert_eq!((expiries.order.len(), expiries.first_field()), (1, Some(&field[..])));
+            expiries.remove(field);
+        }
+        assert_eq!(expiries.first(), None);
+    }
+}

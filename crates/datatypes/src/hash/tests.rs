@@ -154,3 +154,13 @@ fn large_hashes_account_for_their_memory() {
     assert!(steps > 20, "{steps} steps");
     assert!(large.memory() < 100_000, "{}", large.memory());
 }
+
+#[test]
+fn expired_fields_leave_a_flat_hash() {
+    let (mut hash, limits, mut removed) = (Hash::new(), Limits::with_seed(1), Vec::new());
+    for (field, at_ms) in [(b"late", 9), (b"soon", 5)] {
+        hash.set(field, &[7; 100], SetExpiry::At(at_ms), 0, &limits);
+    }
+    assert_eq!(hash.expire_fields(6, 10, &mut |field| removed.extend_from_slice(field)), 1);
+    assert!(matches!(hash, Hash::FlatEx(_)) && removed == b"soon" && hash.len() == 1);
+}

@@ -158,6 +158,25 @@ fn what_is_too_much_becomes_dense() {
 }
 
 #[test]
+fn a_value_is_raised_to_a_union_whichever_encoding_it_has_or_gets() {
+    let numbered = |range: std::ops::Range<u32>| hll_of(range.map(u32::to_le_bytes), SPARSE_MAX);
+    for (own, all) in [(10, 100), (10, 20_000), (5000, 20_000)] {
+        let (mut hll, union) = (numbered(0..own), numbered(0..all));
+        hll.raise_to(&registers_of(union.as_ref()), SPARSE_MAX).expect("a sound value");
+        assert_eq!(registers_of(hll.as_ref()), registers_of(union.as_ref()));
+        assert_eq!(hll.as_ref().encoding, union.as_ref().encoding);
+    }
+}
+
+#[test]
+fn a_register_at_its_highest_value_hardly_changes_a_count() {
+    let mut registers = [10; REGISTERS];
+    let before = count(&registers);
+    registers[0] = LONGEST as u8;
+    assert!((before..before + before / 10_000).contains(&count(&registers)));
+}
+
+#[test]
 fn counts_are_near_the_truth() {
     let mut numbers = 1u64;
     let mut random = || {

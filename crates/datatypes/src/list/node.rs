@@ -241,11 +241,11 @@ impl Node {
 
     /// Moves the elements of a packed node from a place on to a new node, which is returned.
     pub fn split_off(&mut self, pos: Pos) -> Node {
-        let staying = if pos == Pos::FIRST { 0 } else { self.listpack().iter_from(Pos::FIRST).count() };
+        debug_assert!(pos != Pos::FIRST, "no node is empty");
         let leaving = self.listpack().iter_from(pos).count();
         self.close_room();
         let bytes = listpack::split_off(&mut self.bytes, pos, leaving);
-        self.count = (staying - leaving) as u32;
+        self.count -= leaving as u32;
         self.seal();
         Node { bytes, count: leaving as u32, room: 0, plain: false, storage: Storage::Plain }
     }

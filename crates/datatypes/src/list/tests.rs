@@ -240,3 +240,16 @@ fn replacing_placeholders_makes_no_huge_node() {
         assert!(large.nodes_from(0).all(|node| node.bytes.len() < 150_000));
     }
 }
+
+#[test]
+fn a_node_takes_and_gives_up_more_at_its_front_than_there_is_room() {
+    let (limits, long) = (limits(4), vec![b'x'; 70_000]);
+    let mut list = List::new();
+    ["a", "b", "c", "d", "e"].iter().for_each(|value| push(&mut list, value, End::Back, &limits));
+    assert!(list.insert(b"b", &long, End::Back, &limits));
+    assert_eq!(nodes_of(&list), [2, 3, 1]);
+    for expected in [&b"a"[..], b"b", &long, b"c", b"d", b"e"] {
+        list.as_ref().check_invariants();
+        assert_eq!(list.pop(End::Front, &limits, |item| item.is(expected)), Some(true));
+    }
+}

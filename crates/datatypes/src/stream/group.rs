@@ -556,4 +556,13 @@ mod tests {
         stream.group_mut(b"g").unwrap().last_turn = u32::MAX - 1;
         assert_eq!(stream.read_idle(b"g", consumer, 0, 100, 2, |_| {}), 3);
     }
+
+    #[test]
+    fn consumers_get_free_numbers_when_these_wrap_around() {
+        let mut group = super::Group::new(StreamId::MIN, None);
+        let first = group.create_consumer(b"first", 0);
+        group.last_consumer = u32::MAX;
+        assert_ne!(group.create_consumer(b"second", 0), first);
+        group.check_invariants();
+    }
 }

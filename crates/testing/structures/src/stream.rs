@@ -75,9 +75,11 @@ pub fn check(input: &[u8]) {
 }
 
 fn limits(draw: &mut Draw) -> Limits {
+    let node_bytes = draw.pick(&[4096, 4096, 0, 200]);
+    // Without any limit, each change would move all entries.
     Limits {
-        node_bytes: draw.pick(&[4096, 4096, 0, 200]),
-        node_entries: draw.pick(&[100, 100, 1, 4, 10, 200]),
+        node_bytes,
+        node_entries: draw.pick(&[100, 100, 1, 4, 10, if node_bytes == 0 { 200 } else { 0 }]),
     }
 }
 
@@ -264,6 +266,7 @@ impl Life {
         assert!(self.stream.range_reversed(start, end).map(|entry| entry.id()).eq(expected().rev()));
         assert_eq!(self.stream.has_after(start), live.keys().next_back() > Some(&start));
         for id in self.some_ids(draw).into_iter().take(200) {
+            assert_eq!(self.stream.is_referenced(id), self.groups.refer_to(id));
             assert_eq!(self.stream.get(id).is_some(), live.contains_key(&id));
         }
     }

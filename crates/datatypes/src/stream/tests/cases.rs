@@ -190,3 +190,69 @@ fn a_payload_whose_ids_are_below_its_key_and_above_its_last_id_stays_in_order() 
     let expected = [("f", "b"), ("g", "c"), ("field", "0"), ("field", "0")];
     assert_eq!(fields, expected.map(|(field, value)| (field.into(), value.into())));
 }
+
+#[test]
+fn nodes_with_wrong_numbers_are_refused() {
+    let is_taken = |elements: &str| Stream::new().restore_node(id(3), node_of(elements));
+    let right = "2 0 1 f 0  2 0 0 a 4  0 0 1 1 g b 6";
+    assert!(is_taken(right));
+    let elements: Vec<&str> = right.split_whitespace().collect();
+    for at in 0..elements.len() {
+        assert!(!is_taken(&elements[..at].join(" ")), "cut before {at}");
+        let is_number = elements[at].parse::<i64>().is_ok();
+        let is_count = [0, 1, 2, 4, 9, 13, 16].contains(&at);
+        for (wrong, is_refused) in [("x", is_number), ("-1", is_count), ("9223372036854775807", is_count)] {
+            let changed = [&elements[..at], &[wrong], &elements[at + 1..]].concat().join(" ");
+            assert!(!is_refused || !is_taken(&changed), "{changed}");
+        }
+    }
+    assert!(!is_taken("0 0 1 f 0"), "it has no entry");
+    assert!(!is_taken("2 0 1 f 0  2 0 1 a 4  2 0 1 b 4"), "an id is there twice");
+}
+
+#[test]
+fn parts_of_a_payload_that_contradict_each_other_are_refused() {
+    let (original, mut stream) = (some_stream(), Stream::new());
+    let (master, bytes) = original.nodes().next().unwrap();
+    assert_eq!([(); 2].map(|()| stream.restore_node(master, bytes.to_vec())), [true, false]);
+    assert!(!stream.restore_counters(Counters { len: original.len() + 1, ..*original.counters() }));
+    assert!(stream.restore_counters(*original.counters()));
+    assert!(stream.create_group(b"g", id(2), None));
+    let mut group = stream.group_mut(b"g").unwrap();
+    assert_eq!([(); 2].map(|()| group.restore_pending(id(1), 0, 1)), [true, false]);
+    let consumer = group.restore_consumer(b"c", 0, None).unwrap();
+    assert!(group.restore_consumer(b"c", 0, None).is_none() && !group.is_owned());
+    assert_eq!([1, 1, 2].map(|number| group.restore_owner(consumer, id(number))), [true, false, false]);
+    drop(group);
+    assert!(
+        !stream.restore_window(Window { duration_s: 0, size: 1 }) && stream.restore_window(Window::DEFAULT)
+    );
+    assert_eq!([(); 2].map(|()| stream.restore_message(b"p", b"m", id(1))), [true, false]);
+    stream.drop_unused_producers();
+    assert_eq!(stream.producers().map(Producers::messages), Some(1));
+    stream.check_invariants();
+}
+
+#[test]
+fn an_entry_that_no_node_can_hold_is_refused() {
+    let (mut stream, value) = (Stream::new(), vec![0; MOST_BYTES / 1024]);
+    let pairs = std::iter::repeat_n((&b"f"[..], &value[..]), 1024);
+    assert_eq!(stream.add(NewId::Auto, pairs, Limits::default(), 1), Err(AddError::TooLarge));
+    assert_eq!(*stream.counters(), Counters::default());
+}
+
+#[test]
+fn a_consumer_with_few_of_many_pending_entries_takes_only_these_with_it() {
+    for own in [3, 30] {
+        let mut stream = Stream::new();
+        add_all(&mut stream, &Vec::from_iter(1..=200));
+        stream.create_group(b"g", StreamId::MIN, None);
+        for (name, count) in [(b"few", own), (b"all", 0)] {
+            let (consumer, _) = stream.group_mut(b"g").unwrap().see_consumer(name, 0);
+            stream.read_new(b"g", consumer, count, false, 0, drop);
+        }
+        assert_eq!(stream.group_mut(b"g").unwrap().delete_consumer(b"few"), Some(own));
+        assert_eq!(stream.group(b"g").unwrap().pending_span(), Some((id(own as u64 + 1), id(200))));
+        stream.check_invariants();
+    }
+}

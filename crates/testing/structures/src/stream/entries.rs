@@ -37,7 +37,11 @@ impl Entries {
 
     /// Adds an entry. Only the stream knows the bytes of its nodes, so it tells whether the entry begins one.
     pub fn add(&mut self, id: StreamId, pairs: Pairs, begins_node: bool, limits: Limits) {
-        let is_full = self.nodes.values().next_back().is_none_or(|&(count, _)| count >= limits.node_entries);
+        let is_full = self
+            .nodes
+            .values()
+            .next_back()
+            .is_none_or(|&(count, _)| (1..=count).contains(&limits.node_entries));
         assert!(begins_node == is_full || begins_node && limits.node_bytes > 0);
         let key = self.nodes.keys().next_back().copied().filter(|_| !begins_node).unwrap_or(id);
         let node = self.nodes.entry(key).or_default();

@@ -130,6 +130,10 @@ impl Life {
                 let expected = model.consumers.remove(name).map(|_| before - model.pending.len());
                 assert_eq!(real.delete_consumer(name), expected);
             }
+            10 if draw.flag() => {
+                assert_eq!(real.advance_to(id), id > model.last_id);
+                model.last_id = model.last_id.max(id);
+            }
             10 => {
                 real.set_id(first, None);
                 model.last_id = first;
