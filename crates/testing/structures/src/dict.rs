@@ -39,7 +39,8 @@ pub fn check(input: &[u8]) {
             5 | 6 => draw.batch(&life.keys, life.pool).iter().for_each(|key| life.remove(key)),
             7 => life.remove_scanned(draw),
             8 => life.pop(draw),
-            9 | 10 => life.scan(draw),
+            9 => life.scan(draw),
+            10 => life.scan_in_waves(draw),
             11 => life.sample(draw),
             _ => life.copy(draw),
         }
@@ -112,6 +113,21 @@ impl Life {
                 shown(key);
             })
         });
+    }
+
+    /// Lets many keys come and go between the calls of a scan, so that the bucket of its cursor is split and joined.
+    fn scan_in_waves(&mut self, draw: &mut Draw) {
+        let (waves, height) = (1 + draw.size(8), draw.size((4 * self.dict.len() + 200).min(2000)));
+        let keys: Vec<Vec<u8>> = (0..height).map(|number| format!("wave {number}").into_bytes()).collect();
+        for _ in 0..waves {
+            for key in &keys {
+                assert_eq!(self.dict.insert(key, b""), self.model.insert(key.clone(), Vec::new()).is_none());
+            }
+            self.scan(draw);
+            keys.iter().for_each(|key| self.remove(key));
+            self.scan(draw);
+        }
+        draw.spend(waves * height / 2);
     }
 
     fn sample(&mut self, draw: &mut Draw) {

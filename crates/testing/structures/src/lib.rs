@@ -59,7 +59,7 @@ structures! {
     hash: 100,
     json: 30,
     list: 200,
-    listpack: 100,
+    listpack: 50,
     set: 200,
     sorted_set: 200,
     stream: 300,

@@ -136,14 +136,16 @@ impl Life {
         self.model.rotate_left(index);
     }
 
+    /// Appends copies of the listpack, and then a long part to a short one.
     fn double(&mut self, draw: &mut Draw) {
-        for _ in 0..draw.size(8) {
+        for _ in 0..draw.pick(&[1, 1, 2, 3, 5, 17]) {
             if self.bytes.len() <= MOST_DOUBLED {
                 let copy = self.bytes.clone();
                 listpack::append(&mut self.bytes, Listpack::new(&copy));
                 self.model.extend_from_within(..);
             }
         }
+        self.swap_parts(draw);
     }
 
     fn read(&self, draw: &mut Draw) {

@@ -27,8 +27,8 @@ impl Scan {
         if self.cursor == 0 {
             self.owed = all.cloned().collect();
         }
-        let count = draw.size(1000);
-        for _ in 0..=draw.size(200) {
+        let (count, calls) = if draw.flag() { (1, 1) } else { (draw.size(1000), 1 + draw.size(200)) };
+        for _ in 0..calls {
             let before = self.cursor;
             self.cursor = call(before, count, &mut |element| self.forget(element));
             if self.cursor == 0 {

@@ -53,6 +53,9 @@ pub fn check(input: &[u8]) {
             8 | 9 => life.trim(draw),
             10 => life.trim_with_groups(draw),
             11 => life.set_id(draw),
+            20 => {
+                [Life::set_id, Life::add, Life::trim].into_iter().for_each(|change| change(&mut life, draw))
+            }
             12 => life.undo(draw),
             13 => life.read(draw),
             14 => life.producers.change(&mut life.stream, life.now_ms, draw),
@@ -164,11 +167,7 @@ impl Life {
     fn delete(&mut self, draw: &mut Draw) {
         let at_once = 1 + draw.size(10);
         for ids in self.some_ids(draw).chunks(at_once) {
-            let deleted: Vec<StreamId> = ids.iter().copied().filter(|&id| self.entries.delete(id)).collect();
-            let count = self.stream.delete(ids.iter().copied());
-            assert_eq!(count, deleted.len());
-            let highest = &mut self.entries.counters.max_deleted_id;
-            *highest = deleted.into_iter().fold(*highest, StreamId::max);
+            let count = self.delete_all(ids);
             if self.stream.savings().stored > 0 {
                 // An inner node is compressed again after each deletion.
                 draw.spend(8 * count);
@@ -177,6 +176,14 @@ impl Life {
                 }
             }
         }
+    }
+
+    fn delete_all(&mut self, ids: &[StreamId]) -> usize {
+        let deleted: Vec<StreamId> = ids.iter().copied().filter(|&id| self.entries.delete(id)).collect();
+        assert_eq!(self.stream.delete(ids.iter().copied()), deleted.len());
+        let highest = &mut self.entries.counters.max_deleted_id;
+        *highest = deleted.iter().copied().fold(*highest, StreamId::max);
+        deleted.len()
     }
 
     fn trimming(&self, draw: &mut Draw) -> Trimming {
@@ -226,8 +233,12 @@ impl Life {
         }
     }
 
-    /// Sets the last id, often as low as the entries allow.
+    /// Sets the last id, often as low as the entries allow, and below those that were just deleted.
     fn set_id(&mut self, draw: &mut Draw) {
+        for _ in 0..draw.pick(&[0, 1, 3]) {
+            let last = self.entries.live.keys().next_back().copied();
+            self.delete_all(last.as_slice());
+        }
         let (top, len) = (self.entries.live.keys().next_back().copied(), self.entries.live.len() as u64);
         let id = if draw.flag() { self.id(draw) } else { top.unwrap_or(StreamId::MIN) };
         let added = draw.flag().then(|| draw.size(100_000) as u64);
