@@ -13,8 +13,7 @@
 //! 4. All commands of a script run at the time at which it began, so no key expires between two of them. Above
 //!    `busy-reply-threshold` TIME alone shows the clock, so that a loop which waits for it ends.
 //! 5. The script's [`Mode`] says which keys it may use, and whether it may be suspended or rolled back.
-//! 6. A long script on a core with the slices of parked cores is rolled back, too, so that these cores can wake (`waking.rs`).
-//! 7. So is a script that comes to a huge value which a snapshot has to read first (`huge.rs`).
+//! 6. A script that comes to a huge value which a snapshot has to read first is rolled back, too (`huge.rs`).
 
 mod begin;
 mod call;
@@ -25,7 +24,6 @@ mod reaching;
 mod resume;
 mod rollback;
 mod undo;
-mod waking;
 
 use crate::admission::ScriptRights;
 use crate::{after_command, begin_command, Engine, Found, How, Outcome};
@@ -45,7 +43,6 @@ use script::{LogLevel, Scripting, Sha};
 use slot::Slot;
 use std::collections::BTreeMap;
 use undo::Undo;
-use waking::RecordedCalls;
 
 /// The largest buffer for replies of commands that is kept for the next script.
 const KEPT_REPLY: usize = 64 << 10;
@@ -72,7 +69,6 @@ pub(crate) struct Scripts {
     pub(crate) libraries: Option<u64>,
     /// The scripts and functions that begin with all keys of the node.
     reaching: Reaching,
-    recorded_calls: RecordedCalls,
     /// Whether each script that has begun here is confined.
     confined: BTreeMap<Sha, bool>,
     running: Option<Box<Running>>,
@@ -105,8 +101,6 @@ struct Running {
     /// The keys of this core that were busy when the script began.
     busy: Vec<BusyKey>,
     undo: Option<Undo>,
-    /// The one slice that the script has used, as long as it may be rolled back to wake other cores.
-    only_slice: Option<u8>,
     /// Whether the script has all slices, and keeps its undo record in order to wait for a snapshot.
     records_for_snapshot: bool,
     /// How much the script has done, in the unit of [`STEP_WORK`].
@@ -235,7 +229,6 @@ impl Engine {
             self.log.end_transaction();
         }
         let copied = self.commit_script(&mut running);
-        self.scripts.recorded_calls.note_end(&running, copied);
         let name = || name_of(running.sha, &running.name);
         match copied {
             _ if running.work >= STEP_WORK => self.scripts.reaching.note_long(&name()),
@@ -283,7 +276,6 @@ impl Running {
             mode: Mode::AllKeys,
             busy: Vec::new(),
             undo: None,
-            only_slice: None,
             records_for_snapshot: false,
             work: 0,
             full_steps: 0,

@@ -260,7 +260,7 @@ pub enum Work {
     Restored(Restored),
     /// The command runs a script that has not ended.
     Script,
-    /// The command runs next. It needs no steps, or is a script that has waited for parked cores and does not wait again.
+    /// The command runs next. It needs no steps.
     AtOnce,
     /// Keys are on their way to another server.
     Migrate(Box<Moving>),

@@ -1,4 +1,4 @@
-//! Scripts on a node with parked cores: a long one wakes them, and a short one does not.
+//! Scripts on a node with parked cores: a long one runs once where it is, and keeps active cores from parking.
 
 use crate::harness::{key_of, Node};
 
@@ -38,14 +38,14 @@ fn run(node: &mut Node, words: &[&str]) -> (String, u8) {
 }
 
 #[test]
-fn an_endless_script_leaves_the_other_slices_to_their_cores_and_can_be_killed() {
+fn an_endless_script_keeps_the_other_cores_active_and_can_be_killed() {
     for (cores, active, slice, other) in [(2, 1, 0, 1), (2, 1, 1, 0), (4, 2, 3, 1)] {
         let is_in = |key: &String, slice| slot::home_of(slot::slot_of(key.as_bytes()), cores) == slice;
         let [key, other] =
             [slice, other].map(|slice| (0..).map(|n| format!("k{n}")).find(|key| is_in(key, slice)).unwrap());
         let mut node = Node::new(cores);
-        park(&mut node, active);
         assert_eq!(send(&mut node, 0, &["EVAL", "while true do end", "1", &key], 20), "");
+        node.turn(0, |core| core.set_wanted_cores(active));
         assert_eq!(send(&mut node, cores, &["INCR", &other], 8), ":1\r\n");
         for _ in 0..12 {
             node.pass_ms(500);
@@ -61,55 +61,27 @@ fn an_endless_script_leaves_the_other_slices_to_their_cores_and_can_be_killed() 
 }
 
 #[test]
-fn a_script_that_begins_again_writes_and_publishes_once() {
+fn a_long_script_runs_once_and_wakes_no_core() {
     let (mut node, key) = (parked(), key_of(1, "key"));
     node.ask(2, &["SUBSCRIBE", "news"]);
-    node.ask(0, &["SET", &key, "7", "PX", "5"]);
-    node.pass_ms(6);
-    assert_eq!(run(&mut node, &["EVAL", WRITES_FIRST, "1", &key, LONG]), (":1".into(), 2));
+    assert_eq!(run(&mut node, &["EVAL", WRITES_FIRST, "1", &key, LONG]), (":1".into(), 1));
     assert_eq!(node.text(2).matches("message").count(), 1);
+    assert_eq!(node.cores.iter().map(|core| core.facts().totals.commands).sum::<u64>(), 4);
 }
 
 #[test]
-fn the_cores_park_again_soon_after_a_long_script() {
+fn cores_wake_between_two_long_scripts() {
     let (mut node, key) = (parked(), key_of(1, "key"));
-    for call in 1..=3 {
-        assert_eq!(run(&mut node, &["EVAL", WRITES_FIRST, "1", &key, LONG]), (format!(":{call}"), 2));
-        node.pass_ms(50);
-        node.settle();
-        assert_eq!(node.cores[0].active_cores(), 1);
+    for client in [0, 2] {
+        assert_eq!(send(&mut node, client, &["EVAL", WRITES_FIRST, "1", &key, LONG], 2), "");
     }
-}
-
-#[test]
-fn a_script_that_was_always_short_records_its_changes_again_after_a_long_call() {
-    let (mut node, key) = (parked(), key_of(1, "key"));
-    for call in 1..=200 {
-        assert_eq!(run(&mut node, &["EVAL", WRITES_FIRST, "1", &key, "1"]), (format!(":{call}"), 1));
+    node.turn(0, |core| core.set_wanted_cores(2));
+    while node.cores[0].active_cores() == 1 {
+        assert!(node.step(), "the node is at rest with one core");
     }
-    assert_eq!(run(&mut node, &["EVAL", WRITES_FIRST, "1", &key, LONG]), (":201".into(), 1));
-    assert_eq!(run(&mut node, &["EVAL", WRITES_FIRST, "1", &key, LONG]), (":202".into(), 2));
-}
-
-#[test]
-fn a_script_that_was_always_short_wakes_the_cores_if_it_has_not_written() {
-    let (mut node, key) = (parked(), key_of(1, "key"));
-    let script = "for _ = 1, tonumber(ARGV[1]) do end return redis.call('INCR', KEYS[1])";
-    for _ in 0..200 {
-        run(&mut node, &["EVAL", script, "1", &key, "1"]);
-    }
-    assert_eq!(run(&mut node, &["EVAL", script, "1", &key, LONG]), (":201".into(), 2));
-}
-
-#[test]
-fn a_long_script_that_would_need_all_keys_wakes_no_core() {
-    let (key, other) = (key_of(1, "key"), key_of(0, "other"));
-    for call in ["'INCR', ARGV[1]", "'DBSIZE'", "'FLUSHALL'", "'MOVE', KEYS[1], 1"] {
-        let script = format!(
-            "local n = redis.call('INCR', KEYS[1]) redis.call({call}) for _ = 1, {LONG} do end return n"
-        );
-        assert_eq!(run(&mut parked(), &["EVAL", &script, "1", &key, &other]), (":1".into(), 1), "{call}");
-    }
+    assert_eq!([node.text(0), node.text(2)], [":1\r\n", ""]);
+    node.settle();
+    assert_eq!(node.text(2), ":2\r\n");
 }
 
 #[test]

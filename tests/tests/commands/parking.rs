@@ -95,6 +95,22 @@ fn the_directive_sets_the_least_number_and_debug_overrides_it() {
 
 #[test]
 fn heavy_commands_wake_cores_if_there_are_processors_and_these_park_again() {
+    wakes_cores_and_these_park_again(|key| vec!["LCS", key, key, "LEN"]);
+}
+
+#[test]
+fn steady_heavy_scripts_wake_cores() {
+    // The first script ends in one step, and the second takes about ten.
+    for script in [
+        "for _ = 1, 5e4 do end return redis.call('STRLEN', KEYS[1])",
+        "for _ = 1, 2e6 do end return redis.call('STRLEN', KEYS[1])",
+    ] {
+        wakes_cores_and_these_park_again(|key| vec!["EVAL", script, "1", key]);
+    }
+}
+
+/// Lets clients repeat a command that returns the length of its key's value, until the controller wakes cores.
+fn wakes_cores_and_these_park_again(command: impl Fn(&str) -> Vec<&str> + Sync) {
     let (server, mut client) = parked(setup());
     force(&mut client, 1);
     for_each_key(&mut client, "SETRANGE text:# 999 x");
@@ -111,7 +127,7 @@ fn heavy_commands_wake_cores_if_there_are_processors_and_these_park_again() {
             });
         }
         while rounds.goes_on() {
-            assert_eq!(client.call(&["LCS", &key, &key, "LEN"]).integer(), 1000);
+            assert_eq!(client.call(&command(&key)).integer(), 1000);
         }
     });
     await_active(&mut client, 1);

@@ -135,10 +135,8 @@ impl Engine {
         running.began = self.now;
         running.mode = mode;
         running.busy.clone_from(&core.busy);
-        running.only_slice = self.only_slice_of(&running, how);
         running.records_for_snapshot = self.records_for_snapshot(mode, session, how);
-        (running.undo, running.told) =
-            self.begin_undo(may_begin_again || running.only_slice.is_some() || running.records_for_snapshot);
+        (running.undo, running.told) = self.begin_undo(may_begin_again || running.records_for_snapshot);
         (running.work, running.full_steps, running.was_suspended) = (0, 0, false);
         let (keys, values) = ((0..keys).map(|at| named.get(at)), named.from(keys).iter());
         match sha {

@@ -75,7 +75,6 @@ impl Engine {
         if !is_here {
             return Err(Stop::NeedsAllKeys(Why::OtherKeys));
         }
-        self.review_waking(running, row, args, slot);
         if (running.records_for_snapshot || self.snapshots.is_open())
             && self.must_wait_for_huge(running, row, args)
         {
@@ -96,10 +95,7 @@ impl Engine {
             };
             match kept {
                 Ok(()) => {}
-                Err(_) if running.mode == Mode::AllKeys => {
-                    running.records_for_snapshot = false;
-                    self.forgo_waking(running)
-                }
+                Err(_) if running.mode == Mode::AllKeys => self.end_record_for_snapshot(running),
                 Err(why) => return Err(Stop::NeedsAllKeys(why)),
             }
         }

@@ -37,13 +37,10 @@ impl Engine {
         args: Args<'_>,
     ) -> bool {
         let Some(undo) = &mut running.undo else { return false };
-        if running.records_for_snapshot && running.only_slice.is_none() {
+        if running.records_for_snapshot {
             undo.end_allowance();
-        }
-        if running.records_for_snapshot && (undo.keys() >= MOST_KEYS || !needs_only_its_keys(row, args)) {
-            running.records_for_snapshot = false;
-            if running.only_slice.is_none() {
-                self.forgo_waking(running);
+            if undo.keys() >= MOST_KEYS || !needs_only_its_keys(row, args) {
+                self.end_record_for_snapshot(running);
             }
         }
         let (db, mut waits) = (running.session.db, false);
@@ -56,5 +53,11 @@ impl Engine {
             });
         }
         waits
+    }
+
+    /// Ends the record of rule 2. The script's changes last.
+    pub(super) fn end_record_for_snapshot(&mut self, running: &mut Running) {
+        running.records_for_snapshot = false;
+        self.commit_script(running);
     }
 }

@@ -3,7 +3,7 @@
 //! | mode | keys that the script may use | undo record | if it outlasts its first step |
 //! |---|---|---|---|
 //! | `Confined` | those that its call names | no | it is suspended, unless its caller cannot wait |
-//! | `AllKeys` | all | only for `waking.rs` and `huge.rs` | it is suspended |
+//! | `AllKeys` | all | only for `huge.rs` | it is suspended |
 //! | `Undoable` | those of its [`Scope`] | yes | it is suspended, or with a loan begins again with all keys |
 //! | `Trial` | those of its [`Scope`] | the transaction's | the transaction begins again with all keys |
 

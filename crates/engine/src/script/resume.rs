@@ -11,6 +11,8 @@ use script::{Answer, Scripting, Wish};
 pub(super) const STEP_WORK: u64 = 2_000;
 /// The time after which a step ends whatever its work is. One command or instruction may take very long.
 const STEP_NS: u64 = 10_000_000;
+/// A script is long when it has used up so many steps. A thread that loses its processor uses up one, however long it waits.
+const LONG_STEPS: u32 = 4;
 /// The work that Lua does between two of its pauses.
 const PAUSE_WORK: u64 = 100;
 /// A step ends when the script has written so many lines for the log file.
@@ -33,6 +35,12 @@ pub(super) enum Next {
 }
 
 impl Engine {
+    /// Whether a script is suspended that has run for about eight milliseconds or more, and leaves the keys of other cores to them.
+    pub fn has_long_script(&self) -> bool {
+        let running = self.scripts.running.as_ref();
+        running.is_some_and(|running| running.full_steps >= LONG_STEPS && running.mode != Mode::AllKeys)
+    }
+
     /// Whether the script waits for a tour or for the cluster's thread. It cannot be killed meanwhile.
     pub fn script_waits(&self) -> bool {
         self.scripts.running.as_ref().is_some_and(|running| matches!(running.next, Next::Gathering(..)))
@@ -62,16 +70,15 @@ impl Engine {
         }
     }
 
-    /// Kills the suspended script if a client has asked for that. Returns whether it did. The script's next step writes the error.
-    pub fn kill_script_if_asked(&mut self) -> bool {
+    /// Kills the suspended script if a client has asked for that. The script's next step writes the error.
+    pub fn kill_script_if_asked(&mut self) {
         if self.script_waits() || !std::mem::take(&mut self.facts.kills_script) {
-            return false;
+            return;
         }
         if let (Some(scripting), Some(running)) = (&mut self.scripts.scripting, &mut self.scripts.running) {
             end_at_once(scripting);
             running.next = Next::Go;
         }
-        true
     }
 
     /// Runs one step of the script that the client's command `call` has begun. Returns why it has stopped, unless it has ended.

@@ -46,11 +46,6 @@ impl Undo {
         Undo { keys: BTreeMap::new(), allowance, copied: 0, patched: 0 }
     }
 
-    /// Returns whether no change is recorded.
-    pub fn is_empty(&self) -> bool {
-        self.keys.is_empty()
-    }
-
     /// Returns how many keys have recorded changes.
     pub fn keys(&self) -> usize {
         self.keys.len()

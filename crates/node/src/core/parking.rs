@@ -3,7 +3,7 @@
 use super::Core;
 use crate::message::Message;
 use crate::parking::{Instruction, Progress, Slices, COORDINATOR};
-use crate::waits::{Event, Queue};
+use crate::waits::Event;
 use slot::Homes;
 
 impl Core {
@@ -32,10 +32,7 @@ impl Core {
     /// active: no slice could leave its core.
     #[inline]
     fn has_long_work(&self) -> bool {
-        self.parked.has(Queue::Cores)
-            || self.engine.has_long_script()
-                && self.engine.script_spares_other_cores()
-                && self.active_cores() == self.cores
+        self.engine.has_long_script() && self.active_cores() == self.cores
             || self.searches.has_long_work(&self.engine)
     }
 
@@ -140,9 +137,6 @@ impl Core {
         self.memory.active_cores = self.parking.active();
         self.homes_changed();
         self.wake(Event::RoomInOrder);
-        if active == self.cores {
-            self.wake(Event::CoresAwake);
-        }
         kept.into_iter().for_each(|message| self.handle_control(message));
         self.tours.take_cuts().into_iter().for_each(|cut| self.start_cut(cut));
     }

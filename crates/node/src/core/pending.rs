@@ -39,7 +39,7 @@ impl Core {
             ("migrations", Stop, !self.migrations.is_empty() || waits(Queue::Migration)),
             ("connections that move", Stop, self.relocation.has_moves() || !self.missed_pushes.is_empty()),
             ("connections that wait to move", Rest, self.relocation.has_candidates()),
-            ("slices that move", Stop, self.is_changing_cores() || waits(Queue::Cores)),
+            ("slices that move", Stop, self.is_changing_cores()),
             ("pushes", Stop, !self.pushes.is_empty()),
             ("messages", Stop, !self.hearing.is_empty()),
             ("paused commands", Rest, waits(Queue::Gate) || !self.busy.is_calm()),

@@ -104,15 +104,11 @@ impl Core {
                 self.departures.append(&mut self.parked.take(Queue::Gate));
             }
             Event::RoomInOrder => self.departures.append(&mut self.parked.take(Queue::Room)),
-            Event::CoresAwake => self.departures.append(&mut self.parked.take(Queue::Cores)),
             Event::ReportsHold => self.departures.append(&mut self.parked.take(Queue::Report)),
             Event::Tick => {
                 self.parked.count_waits(self.engine.now().unix_us, &mut self.engine.totals_mut().waits);
                 self.parked.gate_ticks =
                     self.parked.gate_ticks.saturating_add(self.parked.has(Queue::Gate).into());
-                if self.parking.handle_tick(self.parked.has(Queue::Cores), self.now().unix_ms()) {
-                    self.wake(Event::CoresAwake);
-                }
                 if self.roles.holds.count_tick() {
                     // The batches are parked again, as in a pause.
                     self.wake(Event::AskGatesAgain);

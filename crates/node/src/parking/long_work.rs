@@ -9,7 +9,7 @@
 
 use super::Period;
 
-/// The shortest time for which the cores stay active afterwards. In it, a script that has woken them begins again and becomes long.
+/// The shortest time for which the cores stay active afterwards. In it, the next one of frequent scripts becomes long.
 const LEAST_AFTER_MS: u64 = 20;
 const MOST_AFTER_MS: u64 = 1_000;
 

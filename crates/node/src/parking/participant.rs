@@ -4,13 +4,10 @@
 //!     running --Prepare--> preparing --its work for several cores has ended--> prepared --Resume--> running
 //! ```
 
-use super::{MovingSlices, Period, Progress};
+use super::{MovingSlices, Progress};
 use crate::control::FromControl;
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
-
-/// For how long commands wait for all cores to wake. Then they run on the cores that there are.
-const PATIENCE_MS: u64 = 1_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Stage {
@@ -33,8 +30,6 @@ pub struct Participant {
     arrived: Vec<MovingSlices>,
     /// What the core has last told the coordinator of its long work.
     wants_all: bool,
-    /// Begins when commands are found to wait for all cores.
-    patience: Option<Period>,
     progress: VecDeque<Progress>,
 }
 
@@ -126,13 +121,6 @@ impl Participant {
         self.progress.extend(self.kept.is_empty().then_some(Progress::DelaysControl));
         self.kept.push_back(message);
         None
-    }
-
-    /// A tick has come, at which commands `are_waiting` for all cores or are not. Returns whether they are to give up.
-    pub fn handle_tick(&mut self, are_waiting: bool, now_ms: u64) -> bool {
-        let patience = self.patience.unwrap_or(Period { since_ms: now_ms, length_ms: PATIENCE_MS });
-        self.patience = (are_waiting && !patience.is_over(now_ms)).then_some(patience);
-        are_waiting && self.patience.is_none()
     }
 
     /// Tells the coordinator whether the core wants all cores, if that has changed.

@@ -12,8 +12,6 @@
 //!    needs keys of other cores that it has not named, it begins again when all keys of the node are here (`tours/all_keys.rs`).
 //! 3. A script that calls INFO or the like waits for a tour. That tour locks nothing, so it waits for nobody.
 //! 4. A script that calls CLUSTER INFO or the like waits for the cluster's thread, whose reply waits for no core.
-//! 5. A long script on a core with the slices of parked cores is rolled back if it can be, and begins again when all cores are
-//!    active. That happens once a call, and before any client gets BUSY, so a SCRIPT KILL in answer to BUSY finds the script.
 
 use crate::control::ControlRequest;
 use crate::core::plan::Plan;
@@ -86,15 +84,7 @@ impl Core {
                 false => self.start_tour_of_script(command),
             }
         }
-        let is_killed = self.engine.kill_script_if_asked();
-        if !is_killed && self.script_should_wake_cores() && self.engine.roll_back_for_waking() {
-            // Caches may have to hear of changes that were undone.
-            self.pass_on(batch.session.id);
-            batch.work = Some(Box::new(Work::AtOnce));
-            self.park(batch, Wait::In(Queue::Cores));
-            self.open_after_script();
-            return true;
-        }
+        self.engine.kill_script_if_asked();
         self.look_at_time_of_script();
         batch.work = None;
         let found = self.engine.find(batch.commands.args(batch.next));
@@ -107,14 +97,6 @@ impl Core {
         self.departures.push_back(batch);
         self.open_after_script();
         true
-    }
-
-    /// Whether the suspended script is long, and there are parked cores that can wake (rule 5). None can while a script is stuck.
-    fn script_should_wake_cores(&self) -> bool {
-        self.active_cores() < self.cores
-            && (self.engine.has_long_script() || self.overdue_script_ms().is_some())
-            && !self.engine.script_waits()
-            && self.engine.facts().node.scripts.stuck().is_none()
     }
 
     /// Lets other commands run, after the suspended script has ended or was rolled back.

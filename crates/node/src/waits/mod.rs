@@ -14,7 +14,6 @@
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
 //! | [`Wait::Gate`] | [`Parked`] | a condition of the gates ends ([`Parked::has_gate_opened`]), [`Event::AskGatesAgain`], [`Event::ScriptIsStuck`], or its client has left (`presence.rs`, `half_closed.rs`) |
 //! | [`Queue::Room`] | [`Parked`] | [`Event::RoomInOrder`] |
-//! | [`Queue::Cores`] | [`Parked`] | [`Event::CoresAwake`] |
 //! | [`Queue::Report`] | [`Parked`] | [`Event::ReportsHold`] |
 //! | [`Queue::Tick`] | [`Parked`] | [`Event::Tick`], at random |
 //! | [`Queue::Migration`] | [`Parked`] | [`Event::RoomForMigration`] |
@@ -72,7 +71,7 @@ impl Wait {
             Wait::BusyKey(..) | Wait::In(Queue::Tick) => WaitReason::BusyKey,
             Wait::Slot(_) | Wait::Core | Wait::In(Queue::AllKeys) => WaitReason::Locks,
             Wait::Loan(_) | Wait::Subscribers | Wait::Eviction => WaitReason::OtherCores,
-            Wait::In(Queue::Room | Queue::Cores | Queue::Report) => WaitReason::OtherCores,
+            Wait::In(Queue::Room | Queue::Report) => WaitReason::OtherCores,
             Wait::In(Queue::Migration) => WaitReason::Migration,
             Wait::ControlPlane | Wait::Data | Wait::In(Queue::Step | Queue::Script) => return None,
             Wait::In(Queue::Gate) => unreachable!("a wait at a gate has its reason"),
@@ -108,8 +107,6 @@ pub enum Queue {
     Gate,
     /// For room to make an entry of the order, or for slices that move.
     Room,
-    /// For the parked cores to wake.
-    Cores,
     /// For the other cores to apply what the last reply shows (`reports.rs`).
     Report,
     /// For another try, after their tour was called off.
@@ -130,8 +127,6 @@ pub enum Event {
     AskGatesAgain,
     /// No ring of shares is crowded, or slices have moved.
     RoomInOrder,
-    /// All cores are active, or have had their time to wake.
-    CoresAwake,
     /// All cores have applied what reports show, or have had their time.
     ReportsHold,
     /// A tenth of a second has passed.

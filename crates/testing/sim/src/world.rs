@@ -346,10 +346,10 @@ impl World {
     }
 
     /// MIGRATE makes way for a transaction that wants all keys, and does so for a second if that is dropped with its client.
-    /// A long script waits for cores to wake, which is tried again after a pause. Steps are too short to get there.
+    /// Steps are too short to get there.
     fn outwait_pauses(&mut self) {
         let has_gone = self.clients.iter().any(|client| client.gone);
-        let waits = |work| work == "slices that move" || has_gone && work == "paused commands";
+        let waits = |work| has_gone && work == "paused commands";
         if self.cores.iter().flat_map(Core::under_way).any(waits) {
             self.skipped_us += 1_000_000;
         }
