@@ -67,5 +67,5 @@ pub use state::transaction::{RunsAt, ShownKeys, Transaction, Watched, WatchedKey
 pub use state::{
     acl_log, budget, core_ports, facts, functions, hand_over, health, repeats, subscribers, tracking,
 };
-pub use state::{script_name, CoreChoice, ReplyMode, ScriptName, Scripts, Session, StreamErrors};
+pub use state::{script_name, CoreChoice, Leftovers, ReplyMode, ScriptName, Scripts, Session, StreamErrors};
 pub use statistics::{LatencyEvent, LatencyEvents, Paused};

@@ -14,6 +14,7 @@ pub mod hand_over;
 pub mod health;
 mod key_filter;
 pub(crate) mod key_reading;
+pub(crate) mod leftovers;
 pub mod repeats;
 pub(crate) mod scripts;
 pub mod search;
@@ -24,6 +25,7 @@ pub(crate) mod switches;
 pub mod tracking;
 pub(crate) mod transaction;
 
+pub use leftovers::Leftovers;
 pub use scripts::{script_name, ScriptName, Scripts};
 pub use session::{ReplyMode, Session, StreamErrors};
 pub use switches::{CoreChoice, Switches};

@@ -74,14 +74,13 @@ fn checked_len(tokens: &[Token<'_>], at: usize) -> Option<usize> {
     }
 }
 
-/// Whether a function of a library calls no other, and takes time in proportion to its data.
+/// Whether a function of a library calls no other, takes time in proportion to its data, and sets nothing for later scripts.
 fn is_harmless(library: &[u8], name: &[u8]) -> bool {
     matches!(
         (library, name),
         (b"redis" | b"server", b"error_reply" | b"status_reply" | b"replicate_commands")
             | (b"cjson", b"encode" | b"decode")
-            | (b"math", _)
-    )
+    ) || library == b"math" && name != b"randomseed"
 }
 
 /// Whether the variable that has `len` tokens from `at` on may be among the targets of an assignment.
@@ -204,6 +203,7 @@ mod tests {
             "redis['call']('get', 'k')",
             "redis.call 'dbsize'",
             "local type = redis.call type('get', 'k')",
+            "math.randomseed(7)",
             "local math = redis math.call('get', 'k')",
             "KEYS[1] = 'k' redis.call('get', KEYS[1])",
             "local a KEYS[1], a = 'k', 1 redis.call('get', KEYS[1])",

@@ -1,7 +1,7 @@
 //! Libraries of functions: FUNCTION LOAD, RESTORE and LIST, and the libraries that this core has compiled.
 //!
-//! The node keeps the code of all libraries (`commands::functions::Functions`). A core runs that code once when it first needs
-//! a function after a change; it ran without an error before, on the core that took it.
+//! The node keeps the code of all libraries (`commands::functions::Functions`). A core runs the code of a new library when it
+//! first needs a function after a change; it ran without an error before, on the core that took it.
 //!
 //! Code that was accepted before, by this node or by its primary, runs without `script-memory-limit`. The limit may be lower
 //! than it was then, and that must not cost a library.
@@ -11,13 +11,15 @@
 
 use super::Engine;
 use crate::admission::command_flags;
+use crate::script::{Lines, MOST_LINES};
 use commands::functions::{Library, Named, Shared, MOST_SHARED_BYTES};
 use commands::table::Flags;
 use commands::{CommandError, Session};
 use rdb::dump::{open, open_with_optional_checksum, seal, COMMON_VERSION};
 use rdb::file::read_functions;
 use resp::{Args, Reply};
-use script::{Answer, FunctionFacts, LoadError, Scripting, Wish};
+use script::{Answer, FunctionFacts, LoadError, LogLevel, Scripting, Wish};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// How often the code of a library may pause (some 0.1 ms each) before it is given up.
@@ -38,11 +40,8 @@ impl Engine {
             return Ok(());
         }
         let (libraries, version) = self.facts.node.functions.all();
-        scripting.remove_libraries();
-        for library in libraries.iter() {
-            run_library(scripting, &library.code, true, true).map_err(refusal)?;
-        }
-        self.scripts.libraries = Some(version);
+        follow_libraries(scripting, libraries.iter().map(|library| &library.code).collect())?;
+        self.scripts.note_libraries(version);
         Ok(())
     }
 
@@ -70,11 +69,14 @@ impl Engine {
         let repeats = Arc::clone(&self.facts.node.repeats);
         let mut attempt = repeats.attempt(session, args);
         let is_shared = self.shares_libraries(session, &[code])?;
-        self.change_libraries(scripting, is_shared.then_some(session), |scripting| {
+        self.change_libraries(scripting, is_shared.then_some(session), |scripting, lines| {
             // A client may send this to all primaries, and the ledger may be quicker.
-            let is_made = has_library(scripting, code);
-            let replaces = replaces || is_shared && is_made || attempt.is_repeat(is_made);
-            name = run_library(scripting, code, replaces, is_from_primary)?;
+            let made = library_with(scripting, code).filter(|_| !replaces);
+            let is_repeat = !replaces && (is_shared && made.is_some() || attempt.is_repeat(made.is_some()));
+            name = match made.filter(|_| is_repeat) {
+                Some(name) => name,
+                None => run_library(scripting, code.into(), replaces || is_repeat, is_from_primary, lines)?,
+            };
             Ok(Named { flushes: false, names: vec![name.as_str().into()] })
         })?;
         reply.bulk(name.as_bytes());
@@ -103,15 +105,18 @@ impl Engine {
         let repeats = Arc::clone(&self.facts.node.repeats);
         let mut attempt = repeats.attempt(session, args);
         let is_shared = self.shares_libraries(session, &codes)?;
-        self.change_libraries(scripting, is_shared.then_some(session), |scripting| {
+        self.change_libraries(scripting, is_shared.then_some(session), |scripting, lines| {
             if is(b"flush") {
                 scripting.remove_libraries();
             }
-            let is_made = codes.iter().all(|code| has_library(scripting, code));
+            let is_made = codes.iter().all(|code| library_with(scripting, code).is_some());
             let replaces = is(b"replace") || is_from_primary || attempt.is_repeat(is_made);
-            let load = |code: &Vec<u8>| {
-                let replaces = replaces || is_shared && has_library(scripting, code);
-                run_library(scripting, code, replaces, is_from_primary).map(Arc::from).map_err(without_quotes)
+            let load = |code: &Vec<u8>| match library_with(scripting, code).filter(|_| is_shared && !replaces)
+            {
+                Some(name) => Ok(Arc::from(name)),
+                None => run_library(scripting, code[..].into(), replaces, is_from_primary, lines)
+                    .map(Arc::from)
+                    .map_err(without_quotes),
             };
             Ok(Named { flushes: is(b"flush"), names: codes.iter().map(load).collect::<Result<_, _>>()? })
         })?;
@@ -143,15 +148,16 @@ impl Engine {
         &mut self,
         scripting: &mut Scripting,
         sharer: Option<&mut Session>,
-        mut change: impl FnMut(&mut Scripting) -> Result<Named, LoadError>,
+        mut change: impl FnMut(&mut Scripting, &mut Lines) -> Result<Named, LoadError>,
     ) -> Result<(), CommandError> {
         loop {
             self.bring_libraries(scripting)?;
             let version = self.scripts.libraries.take().expect("just brought");
-            let named = change(scripting).map_err(refusal)?;
+            self.scripts.leftovers.lines.clear();
+            let named = change(scripting, &mut self.scripts.leftovers.lines).map_err(refusal)?;
             let libraries = scripting.libraries().map(|library| Library {
                 name: library.name.as_str().into(),
-                code: (&*library.code).into(),
+                code: Arc::clone(&library.code),
                 functions: library.functions.len(),
                 declared: declared(&library.functions),
             });
@@ -159,10 +165,24 @@ impl Engine {
             let shared = sharer.as_ref().map(|session| Shared { named: &named, user: session.user, gate });
             if self.facts.node.functions.replace(version, libraries.collect(), shared)? {
                 sharer.into_iter().for_each(|session| self.facts.await_ledger(session));
-                self.scripts.libraries = Some(version + 1);
+                self.scripts.note_libraries(version + 1);
+                self.tell_of_state(scripting, &named);
                 return Ok(());
             }
             // Another core has changed them meanwhile.
+        }
+    }
+
+    /// Tells the operator which of these libraries make all cores wait.
+    fn tell_of_state(&mut self, scripting: &Scripting, named: &Named) {
+        let keeps_state =
+            |name: &&Arc<str>| scripting.library(name).is_some_and(script::Library::keeps_state);
+        let lines = named.names.iter().filter(keeps_state).map(|name| {
+            let text = format!("Library '{name}' may keep state in its variables, so all cores wait while one of its functions runs");
+            (LogLevel::Notice, text.into_bytes())
+        });
+        if self.keyspace.setup().cores > 1 {
+            self.scripts.leftovers.lines.extend(lines.take(MOST_LINES));
         }
     }
 
@@ -223,9 +243,33 @@ impl Engine {
     }
 }
 
-/// Returns whether a library has exactly this code.
-fn has_library(scripting: &Scripting, code: &[u8]) -> bool {
-    scripting.libraries().any(|library| *library.code == *code)
+/// Gives a Lua state exactly the libraries with these codes. Those that it has already keep their variables.
+pub(crate) fn follow_libraries(
+    scripting: &mut Scripting,
+    codes: Vec<&Arc<[u8]>>,
+) -> Result<(), CommandError> {
+    retain_libraries(scripting, codes.iter().copied());
+    let present: HashSet<_> = scripting.libraries().map(|library| library.code.as_ptr()).collect();
+    for code in codes.into_iter().filter(|code| !present.contains(&code.as_ptr())) {
+        // The lines were written when the library was loaded.
+        run_library(scripting, Arc::clone(code), true, true, &mut Lines::new()).map_err(refusal)?;
+    }
+    Ok(())
+}
+
+/// Removes all libraries but those with these codes, and returns whether there was one. The same text from another FUNCTION LOAD
+/// is another library.
+pub(crate) fn retain_libraries<'a>(
+    scripting: &mut Scripting,
+    codes: impl Iterator<Item = &'a Arc<[u8]>>,
+) -> bool {
+    let wanted: HashSet<_> = codes.map(|code| code.as_ptr()).collect();
+    scripting.retain_libraries(|library| wanted.contains(&library.code.as_ptr()))
+}
+
+/// Returns the name of the library that has exactly this text.
+fn library_with(scripting: &Scripting, code: &[u8]) -> Option<String> {
+    scripting.libraries().find(|library| *library.code == *code).map(|library| library.name.clone())
 }
 
 /// Returns the error that a client gets for a library.
@@ -241,19 +285,20 @@ fn without_quotes(error: LoadError) -> LoadError {
     }
 }
 
-/// Runs the code of a library, which registers its functions. Returns the library's name.
+/// Runs the code of a library, which registers its functions, and adds its first `lines` for the log file. Returns the library's name.
 fn run_library(
     scripting: &mut Scripting,
-    code: &[u8],
+    code: Arc<[u8]>,
     replaces: bool,
     was_accepted: bool,
+    lines: &mut Lines,
 ) -> Result<String, LoadError> {
     if !was_accepted {
-        return run_code(scripting, code, replaces, false);
+        return run_code(scripting, code, replaces, false, lines);
     }
     let limit = scripting.memory_limit();
     scripting.set_memory_limit(usize::MAX);
-    let name = run_code(scripting, code, replaces, true);
+    let name = run_code(scripting, code, replaces, true, lines);
     scripting.set_memory_limit(limit);
     name
 }
@@ -261,9 +306,10 @@ fn run_library(
 /// Does the work of [`run_library`], and gives up after too many pauses.
 fn run_code(
     scripting: &mut Scripting,
-    code: &[u8],
+    code: Arc<[u8]>,
     replaces: bool,
     was_accepted: bool,
+    lines: &mut Lines,
 ) -> Result<String, LoadError> {
     let most = if was_accepted { PAUSES_OF_ACCEPTED } else { PAUSES };
     scripting.begin_library(code, replaces)?;
@@ -278,7 +324,11 @@ fn run_code(
                 pauses += 1;
                 Answer::Go
             }
-            Wish::Log { .. } | Wish::Replicate(_) | Wish::Clock => Answer::Go,
+            Wish::Log { level, text } => {
+                lines.extend((lines.len() < MOST_LINES).then(|| (level, text.to_vec())));
+                Answer::Go
+            }
+            Wish::Replicate(_) | Wish::Clock | Wish::Sequence => Answer::Go,
         };
     }
     let name = if was_accepted { scripting.end_library_by_force() } else { scripting.end_library() };

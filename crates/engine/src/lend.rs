@@ -8,6 +8,7 @@
 //! A snapshot that the lender is writing goes with its keys: what is changed is written to it before, as at home.
 
 use super::Engine;
+use crate::script::{Stateful, KEEPER};
 use crate::snapshot::{SliceSnapshot, Snapshot};
 use commands::indexing::LentIndexes;
 use keyspace::LentKeys;
@@ -34,6 +35,8 @@ pub struct LentCore {
     /// Empty while the borrower uses the indexes.
     indexes: LentIndexes,
     snapshot: Option<Box<Snapshot>>,
+    /// The variables of libraries, if the core is their [`KEEPER`]. Empty while the borrower uses them.
+    stateful: Stateful,
 }
 
 impl LentCore {
@@ -89,29 +92,37 @@ impl Engine {
     /// Takes out all keys of this core. No slot of it may be lent, and no key busy.
     pub fn lend_all(&mut self) -> LentCore {
         let indexes = self.facts.indexes.lend(self.keyspace.slices());
-        LentCore { keys: self.keyspace.lend_all(), indexes, snapshot: self.snapshots.lend() }
+        let stateful = std::mem::take(&mut self.scripts.stateful);
+        LentCore { keys: self.keyspace.lend_all(), indexes, snapshot: self.snapshots.lend(), stateful }
     }
 
     /// Takes over all keys of another core, until [`Engine::return_all`].
-    pub fn borrow_all(&mut self, LentCore { keys, indexes, snapshot }: LentCore) {
+    pub fn borrow_all(&mut self, LentCore { keys, indexes, snapshot, mut stateful }: LentCore) {
+        if keys.home() == KEEPER {
+            std::mem::swap(&mut self.scripts.stateful, &mut stateful);
+        }
         self.follow_catalog();
         self.facts.indexes.borrow(indexes);
         let hull = self.keyspace.borrow_all(keys);
-        self.guests.push(LentCore { keys: hull, indexes: LentIndexes::default(), snapshot });
+        self.guests.push(LentCore { keys: hull, indexes: LentIndexes::default(), snapshot, stateful });
     }
 
     /// Gives back what was borrowed from other cores.
     pub fn return_all(&mut self) -> Vec<LentCore> {
         let guests = std::mem::take(&mut self.guests);
-        let give_back = |LentCore { keys, snapshot, .. }| {
+        let give_back = |LentCore { keys, snapshot, mut stateful, .. }| {
+            if keys.home() == KEEPER {
+                std::mem::swap(&mut self.scripts.stateful, &mut stateful);
+            }
             let indexes = self.facts.indexes.give_back(keys.slices());
-            LentCore { keys: self.keyspace.return_all(keys), indexes, snapshot }
+            LentCore { keys: self.keyspace.return_all(keys), indexes, snapshot, stateful }
         };
         guests.into_iter().map(give_back).collect()
     }
 
     /// Takes this core's keys back.
     pub fn take_back_all(&mut self, lent: LentCore) {
+        self.scripts.stateful = lent.stateful;
         self.keyspace.take_back_all(lent.keys);
         let catalog = self.facts.node.definitions.catalog();
         self.facts.indexes.take_back(lent.indexes, &catalog, &mut self.keyspace);

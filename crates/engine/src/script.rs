@@ -14,15 +14,19 @@
 //!    `busy-reply-threshold` TIME alone shows the clock, so that a loop which waits for it ends.
 //! 5. The script's [`Mode`] says which keys it may use, and whether it may be suspended or rolled back.
 //! 6. A script that comes to a huge value which a snapshot has to read first is rolled back, too (`huge.rs`).
+//! 7. A function whose library may keep state is never rolled back. It begins with all keys of the node (`stateful.rs`).
+//! 8. A run that is rolled back leaves no line in the log file, and no setting for later scripts (`leftovers.rs`).
 
 mod begin;
 mod call;
 mod huge;
+mod leftovers;
 mod lua;
 mod mode;
 mod reaching;
 mod resume;
 mod rollback;
+mod stateful;
 mod undo;
 
 use crate::admission::ScriptRights;
@@ -32,6 +36,8 @@ pub(crate) use call::is_callable;
 use commands::facts::SlowScript;
 use commands::{Now, ReplyMode, Session, Told};
 use config::Announcement;
+use leftovers::Pending;
+pub(crate) use leftovers::{Lines, MOST_LINES};
 use mode::Mode;
 pub(crate) use mode::UNKNOWN_CORE;
 pub use mode::{BusyKey, CoreState, Scope};
@@ -39,8 +45,9 @@ use reaching::{Reaching, Why};
 use resp::{Args, Protocol, Reply};
 use resume::{Next, STEP_WORK};
 use rollback::Rollback;
-use script::{LogLevel, Scripting, Sha};
+use script::{Scripting, Sha};
 use slot::Slot;
+pub(crate) use stateful::{Stateful, KEEPER};
 use std::collections::BTreeMap;
 use undo::Undo;
 
@@ -67,6 +74,8 @@ pub(crate) struct Scripts {
     flushes: u64,
     /// The version of the libraries that are compiled here.
     pub(crate) libraries: Option<u64>,
+    /// The node's Lua state for libraries that may keep state, while it is on this core.
+    pub(crate) stateful: Stateful,
     /// The scripts and functions that begin with all keys of the node.
     reaching: Reaching,
     /// Whether each script that has begun here is confined.
@@ -75,10 +84,25 @@ pub(crate) struct Scripts {
     pub(crate) rollback: Rollback,
     /// The last script, whose buffers the next one reuses.
     spare: Option<Box<Running>>,
-    /// Lines that scripts have written for the log file.
-    lines: Vec<(LogLevel, Vec<u8>)>,
+    pub(crate) leftovers: Pending,
     /// Whether a script has emptied or exchanged databases.
     pub(crate) has_changed_databases: bool,
+}
+
+impl Scripts {
+    /// Notes that the core has compiled another version of the libraries. What it has learned about functions may be wrong for these.
+    pub fn note_libraries(&mut self, version: u64) {
+        self.libraries = Some(version);
+        self.reaching.clear();
+    }
+
+    /// Returns the Lua state for a function whose library may keep state, or the one for all other scripts.
+    fn lua(&mut self, keeps_state: bool) -> &mut Option<Box<Scripting>> {
+        match keeps_state {
+            true => &mut self.stateful.scripting,
+            false => &mut self.scripting,
+        }
+    }
 }
 
 /// A script that has begun and not ended.
@@ -90,6 +114,8 @@ struct Running {
     next: Next,
     /// The script's SHA-1, or `None` for a function.
     sha: Option<Sha>,
+    /// Whether it is a function whose library may keep state.
+    keeps_state: bool,
     /// The first argument of the call.
     name: Vec<u8>,
     /// The slots of the keys that the caller has named.
@@ -133,11 +159,12 @@ impl Engine {
         let (mark, mode) = (reply.mark(), begin_command(session));
         session.last_command = index;
         let begun_at = self.stopwatch.begun();
-        let mut scripting = self.scripting();
         let begun = match self.scripts.running.is_some() {
             true => Ok(Begun::Script),
             false => {
+                let mut scripting = self.scripting();
                 let begun = self.begin_script(&mut scripting, (session, reply), args, row, how, core);
+                self.scripts.scripting = Some(scripting);
                 if self.effects.is_monitored() && !how.is_shown && !matches!(begun, Ok(Begun::NeedsAllKeys)) {
                     // MONITOR shows the call before the commands of the script.
                     self.show(session.db, session, args);
@@ -147,12 +174,11 @@ impl Engine {
         };
         let is_part = std::mem::replace(&mut self.samples.in_whole, true);
         let stop = match &begun {
-            Ok(Begun::Script) => self.resume_script(&mut scripting, session, args, core.clock),
+            Ok(Begun::Script) => self.resume_script(session, args, core.clock),
             Ok(Begun::NeedsAllKeys) => Some(ScriptStop::NeedsAllKeys),
             _ => None,
         };
         self.samples.in_whole = is_part;
-        self.scripts.scripting = Some(scripting);
         self.stopwatch.go_back(begun_at);
         if let Some(stop) = stop {
             session.spent_ns += self.stopwatch.lap();
@@ -211,11 +237,6 @@ impl Engine {
         self.gates.busy_script = None;
     }
 
-    /// Takes the lines that scripts have written for the log file.
-    pub fn take_script_lines(&mut self) -> Vec<(LogLevel, Vec<u8>)> {
-        std::mem::take(&mut self.scripts.lines)
-    }
-
     /// Returns whether a script has emptied or exchanged databases since the last call. Blocked clients then have to look again.
     pub fn take_changed_databases(&mut self) -> bool {
         std::mem::take(&mut self.scripts.has_changed_databases)
@@ -240,10 +261,15 @@ impl Engine {
         if running.reply.capacity() > KEPT_REPLY {
             running.reply = Reply::default();
         }
-        self.scripts.spare = Some(running);
         let mark = reply.mark();
-        let scripting = self.scripts.scripting.as_mut().expect("it has run the script");
+        let mut scripting = self.scripts.lua(running.keeps_state).take().expect("it has run the script");
+        self.scripts.leftovers.end(running.sha.is_none(), &scripting);
+        if !self.scripts.rollback.has_trial() {
+            self.scripts.leftovers.commit(&self.facts.node.scripts.leftovers);
+        }
         let was_counted = scripting.write_result(reply);
+        *self.scripts.lua(running.keeps_state) = Some(scripting);
+        self.scripts.spare = Some(running);
         let failed = reply.is_error_at(mark);
         if failed && !was_counted {
             self.count_error(reply, mark);
@@ -269,6 +295,7 @@ impl Running {
             reply: Reply::new(Protocol::Resp2),
             next: Next::Go,
             sha: None,
+            keeps_state: false,
             name: Vec::new(),
             slots: Vec::new(),
             rights: ScriptRights::default(),

@@ -12,6 +12,7 @@ mod clients;
 mod divide;
 mod eviction;
 mod field_expiries;
+mod functions;
 mod held;
 mod hold;
 mod indexes;

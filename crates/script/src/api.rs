@@ -69,6 +69,11 @@ fn add_log_and_version(lua: &Lua, desk: &Rc<Desk>, server: Server, api: &Table) 
     api.raw_set("LOG_VERBOSE", 1)?;
     api.raw_set("LOG_NOTICE", 2)?;
     api.raw_set("LOG_WARNING", 3)?;
+    set_version(api, server)
+}
+
+/// Writes the name and the versions of the server into a table `redis`.
+pub fn set_version(api: &Table, server: Server) -> mlua::Result<()> {
     for (name, version) in
         [("REDIS_VERSION", server.redis_version), ("VALKEY_VERSION", server.valkey_version)]
     {
@@ -153,6 +158,11 @@ fn set_replication(lua: &Lua, desk: &Desk, arguments: Arguments) -> Outcome {
         return Ok(Err("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE."));
     }
     let replicate = Replicate { to_file: flags & TO_FILE != 0, to_replicas: flags & TO_REPLICAS != 0 };
-    desk.ask(Asked::Replicate(replicate));
-    Ok(Ok(None))
+    Ok(match desk.ask(Asked::Replicate(replicate)) {
+        Given::Permission(Some(false)) => Err(
+            "REPL_AOF and REPL_REPLICA are not supported with 'appendonly yes', because the AOF and the replicas get the \
+             same writes. Use REPL_ALL or REPL_NONE.",
+        ),
+        _ => Ok(None),
+    })
 }

@@ -1,4 +1,4 @@
-//! Looks for assignments of global variables in compiled code.
+//! Reads compiled code.
 //!
 //! This is the format in which Lua 5.1 saves functions (`ldump.c`). Numbers have the size and byte order of this machine:
 //!
@@ -7,16 +7,115 @@
 //!     function = source, 2 ints, 4 bytes, code, constants, functions, lines, local variables, names of upvalues
 //! ```
 //!
-//! Each list begins with an int, its length. What does not look so counts as an assignment.
+//! Each list begins with an int, its length. `lopcodes.h` explains the instructions.
 
-/// The number of the instruction that assigns a global variable. It is in the lowest six bits.
-const SET_GLOBAL: u32 = 7;
+/// The instructions, in the order of their numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Op {
+    Move,
+    LoadConstant,
+    LoadBool,
+    LoadNil,
+    GetUpvalue,
+    GetGlobal,
+    GetTable,
+    SetGlobal,
+    SetUpvalue,
+    SetTable,
+    NewTable,
+    Method,
+    /// One of the six operations on two numbers.
+    Arithmetic,
+    Negate,
+    Not,
+    Length,
+    Concatenate,
+    Jump,
+    Equal,
+    /// `<` or `<=`.
+    Less,
+    Test,
+    TestSet,
+    /// A call, also at the end of a function.
+    Call,
+    Return,
+    ForLoop,
+    ForPrepare,
+    IteratorLoop,
+    SetList,
+    Close,
+    Closure,
+    Vararg,
+}
 
-/// Returns whether a function, or one inside it, assigns a global variable. `code` is that function as Lua saves it.
-pub fn assigns_globals(code: &[u8]) -> bool {
-    const HEADER: usize = 12;
-    let mut reader = Reader(code);
-    reader.take(HEADER).and_then(|_| reader.function()) != Some(false)
+/// An instruction, or the data of the one before it.
+#[derive(Clone, Copy, Debug)]
+pub struct Instruction(u32);
+
+impl Instruction {
+    /// Returns what the instruction does, or `None` if Lua has no such instruction.
+    pub fn op(self) -> Option<Op> {
+        use Op::*;
+        #[rustfmt::skip]
+        const OPS: [Op; 38] = [
+            Move, LoadConstant, LoadBool, LoadNil, GetUpvalue, GetGlobal, GetTable, SetGlobal, SetUpvalue, SetTable, NewTable,
+            Method, Arithmetic, Arithmetic, Arithmetic, Arithmetic, Arithmetic, Arithmetic, Negate, Not, Length, Concatenate,
+            Jump, Equal, Less, Less, Test, TestSet, Call, Call, Return, ForLoop, ForPrepare, IteratorLoop, SetList, Close,
+            Closure, Vararg,
+        ];
+        OPS.get(self.0 as usize & 0x3F).copied()
+    }
+
+    /// Returns the operands A, B and C.
+    pub fn operands(self) -> [usize; 3] {
+        [self.0 >> 6 & 0xFF, self.0 >> 23, self.0 >> 14 & 0x1FF].map(|operand| operand as usize)
+    }
+
+    /// Returns B and C as one operand: the number of a constant or of an inner function.
+    pub fn wide(self) -> usize {
+        (self.0 >> 14) as usize
+    }
+
+    /// Returns how far the instruction jumps, counted from the next one.
+    pub fn jump(self) -> isize {
+        self.wide() as isize - 0x1_FFFF
+    }
+}
+
+/// A compiled function.
+pub struct Code<'a> {
+    pub upvalues: usize,
+    pub registers: usize,
+    pub instructions: Vec<Instruction>,
+    /// Each constant that is a string.
+    constants: Vec<Option<&'a [u8]>>,
+    /// The functions that are written inside this one.
+    pub inner: Vec<Code<'a>>,
+}
+
+impl<'a> Code<'a> {
+    /// Reads a function as Lua saves it. Returns `None` if the bytes do not look so.
+    pub fn read(saved: &'a [u8]) -> Option<Code<'a>> {
+        const HEADER: usize = 12;
+        let mut reader = Reader(saved);
+        reader.take(HEADER)?;
+        reader.function()
+    }
+
+    /// Returns a constant if it is a string.
+    pub fn string(&self, constant: usize) -> Option<&'a [u8]> {
+        *self.constants.get(constant)?
+    }
+
+    fn assigns_globals(&self) -> bool {
+        self.instructions.iter().any(|instruction| instruction.op() == Some(Op::SetGlobal))
+            || self.inner.iter().any(Code::assigns_globals)
+    }
+}
+
+/// Returns whether a function, or one inside it, may assign a global variable. `saved` is that function as Lua saves it.
+pub fn assigns_globals(saved: &[u8]) -> bool {
+    Code::read(saved).is_none_or(|code| code.assigns_globals())
 }
 
 struct Reader<'a>(&'a [u8]);
@@ -38,28 +137,16 @@ impl<'a> Reader<'a> {
         self.take(usize::from_ne_bytes(len))
     }
 
-    /// Reads a function. Returns whether it assigns a global variable.
-    fn function(&mut self) -> Option<bool> {
+    fn function(&mut self) -> Option<Code<'a>> {
         self.string()?;
-        self.take(2 * 4 + 4)?;
+        self.take(2 * 4)?;
+        let &[upvalues, _, _, registers] = self.take(4)? else { return None };
         let count = self.int()?;
-        let code = self.take(count.checked_mul(4)?)?;
-        let is_assignment = |instruction: &[u8]| {
-            u32::from_ne_bytes(instruction.try_into().expect("four bytes")) & 0b11_1111 == SET_GLOBAL
-        };
-        let mut assigns = code.chunks_exact(4).any(is_assignment);
-        for _ in 0..self.int()? {
-            match self.take(1)? {
-                [0] => {}
-                [1] => drop(self.take(1)?),
-                [3] => drop(self.take(8)?),
-                [4] => drop(self.string()?),
-                _ => return None,
-            }
-        }
-        for _ in 0..self.int()? {
-            assigns |= self.function()?;
-        }
+        let instruction =
+            |bytes: &[u8]| Instruction(u32::from_ne_bytes(bytes.try_into().expect("four bytes")));
+        let instructions = self.take(count.checked_mul(4)?)?.chunks_exact(4).map(instruction).collect();
+        let constants = (0..self.int()?).map(|_| self.constant()).collect::<Option<_>>()?;
+        let inner = (0..self.int()?).map(|_| self.function()).collect::<Option<_>>()?;
         let lines = self.int()?;
         self.take(lines.checked_mul(4)?)?;
         for _ in 0..self.int()? {
@@ -70,7 +157,18 @@ impl<'a> Reader<'a> {
         for _ in 0..self.int()? {
             self.string()?;
         }
-        Some(assigns)
+        Some(Code { upvalues: upvalues.into(), registers: registers.into(), instructions, constants, inner })
+    }
+
+    /// Reads a constant, and returns it if it is a string.
+    fn constant(&mut self) -> Option<Option<&'a [u8]>> {
+        match self.take(1)? {
+            [0] => Some(None),
+            [1] => self.take(1).map(|_| None),
+            [3] => self.take(8).map(|_| None),
+            [4] => Some(self.string()?.strip_suffix(b"\0")),
+            _ => None,
+        }
     }
 }
 

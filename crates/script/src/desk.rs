@@ -31,6 +31,8 @@ pub enum Asked {
     Replicate(Replicate),
     /// To read the clock.
     Clock,
+    /// For the sequence of `math.random` that an earlier script has seeded.
+    Sequence,
     /// To look at the time and at other clients.
     Pause,
 }
@@ -50,6 +52,8 @@ pub enum Given {
     Permission(Option<bool>),
     /// The seconds on the clock.
     Clock(f64),
+    /// The state of a seeded sequence.
+    Sequence(u64),
     /// The script has to end.
     Kill,
 }

@@ -29,6 +29,13 @@ pub struct Library {
     pub functions: Vec<FunctionFacts>,
 }
 
+impl Library {
+    /// Returns whether the library may keep state in its variables from one call to the next.
+    pub fn keeps_state(&self) -> bool {
+        self.functions.iter().any(|function| function.keeps_state)
+    }
+}
+
 /// What is known of a function without calling it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FunctionFacts {
@@ -38,6 +45,8 @@ pub struct FunctionFacts {
     pub description: Option<Vec<u8>>,
     /// What it declares.
     pub flags: Flags,
+    /// Whether its library may keep state in its variables from one call to the next (`state.rs`).
+    pub keeps_state: bool,
 }
 
 /// A function that the code of a library has registered.
@@ -146,13 +155,11 @@ impl Libraries {
         }
     }
 
-    /// Removes a library with its functions. Returns whether there was one.
-    pub fn remove(&mut self, name: &str) -> bool {
-        let Some(library) = self.by_name.remove(name) else { return false };
-        for function in library.functions {
+    /// Removes a library with its functions, if it is there.
+    pub fn remove(&mut self, name: &str) {
+        for function in self.by_name.remove(name).into_iter().flat_map(|library| library.functions) {
             self.functions.remove(&function.name.to_ascii_lowercase());
         }
-        true
     }
 }
 
@@ -254,7 +261,7 @@ fn read_flags(lua: &Lua, names: &Table) -> mlua::Result<Option<Flags>> {
 fn function(lua: &Lua, name: &[u8], description: Option<Vec<u8>>, flags: Flags, callback: &Function) -> Read {
     Ok(match std::str::from_utf8(name) {
         Ok(text) if is_name(name) => {
-            let facts = FunctionFacts { name: text.to_owned(), description, flags };
+            let facts = FunctionFacts { name: text.to_owned(), description, flags, keeps_state: true };
             Ok(Registered { facts, callback: lua.create_registry_value(callback)? })
         }
         _ => Err(BAD_NAME),

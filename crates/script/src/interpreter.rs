@@ -3,13 +3,16 @@
 //! 1. Compiled functions are kept in Lua's registry. `mlua` has handles for only some 8,000 values, and panics beyond.
 //! 2. The limit of memory holds while code is compiled or runs. Nothing else allocates much, or expects to fail.
 
+use crate::api;
 use crate::byte_code;
 use crate::desk::{Asked, Call, Desk, Given, Request};
 use crate::failure::{self, Failure};
 use crate::fiber::Fiber;
 use crate::functions::{Registered, Registrations};
+use crate::libraries::{self, JsonSettings, Settings};
 use crate::native::{self, Environments, Memory};
 use crate::sandbox;
+use crate::state;
 use crate::wish::{Answer, Wish};
 use mlua::{Error, Function, Lua, LuaOptions, RegistryKey, StdLib, Table, Value};
 use resp::{Protocol, Reply};
@@ -55,6 +58,7 @@ pub struct Interpreter {
     fiber: Fiber,
     runner: Rc<Runner>,
     environments: Environments,
+    json: Rc<Settings>,
     /// What the script has asked for, while the host answers.
     request: Option<Box<Request>>,
     memory: Memory,
@@ -75,13 +79,14 @@ impl Interpreter {
         let desk = Rc::new(Desk::new(fiber.switch()));
         let libraries = StdLib::TABLE | StdLib::STRING | StdLib::MATH;
         let lua = Lua::new_with(libraries, LuaOptions::new().catch_rust_panics(true))?;
+        let json = libraries::install(&lua)?;
         let environments = sandbox::build(&lua, &desk, setup.server)?;
         let run = native::run(&lua, &desk, failure::handler(&lua)?, &environments)?;
         native::watch(&lua, &desk)?;
         let memory = Memory::new(&lua)?;
         let runner = Rc::new(Runner { run, error: RefCell::default() });
         let memory_limit = setup.memory_limit;
-        Ok(Interpreter { lua, desk, fiber, runner, environments, request: None, memory, memory_limit })
+        Ok(Interpreter { lua, desk, fiber, runner, environments, json, request: None, memory, memory_limit })
     }
 
     /// Returns how many bytes Lua may use.
@@ -97,6 +102,26 @@ impl Interpreter {
     /// Begins another sequence of `math.random`.
     pub fn seed_random(&self, bits: u64) {
         self.desk.random.seed_fully(bits);
+    }
+
+    /// Changes what scripts see of the server.
+    pub fn set_server(&self, server: Server) {
+        for table in &self.environments.apis {
+            api::set_version(table, server).expect("Lua has the memory for a few short strings");
+        }
+    }
+
+    /// Prepares `cjson` and `math.random` for the next function.
+    #[inline]
+    pub fn inherit(&self, json: JsonSettings, has_sequence: bool) {
+        self.json.set(json);
+        self.desk.random.reset(has_sequence);
+    }
+
+    /// Returns what the last function has left in `cjson` and `math.random`.
+    #[inline]
+    pub fn leftovers(&self) -> (JsonSettings, Option<u64>) {
+        (self.json.get(), self.desk.random.seeded())
     }
 
     /// Compiles a script. An error is the message of Lua.
@@ -211,6 +236,7 @@ impl Interpreter {
             Answer::Refused(text) => Given::Refused(NonNull::from(text)),
             Answer::Permission(permission) => Given::Permission(permission),
             Answer::Clock(seconds) => Given::Clock(seconds),
+            Answer::Sequence(state) => Given::Sequence(state),
             Answer::Kill => {
                 self.desk.killed.set(true);
                 Given::Kill
@@ -228,6 +254,7 @@ impl Interpreter {
             Asked::Log(level) => Wish::Log { level, text: request.bytes.bytes() },
             Asked::Replicate(replicate) => Wish::Replicate(replicate),
             Asked::Clock => Wish::Clock,
+            Asked::Sequence => Wish::Sequence,
             Asked::Pause => Wish::Pause,
         }
     }
@@ -277,11 +304,16 @@ impl Interpreter {
 
     /// Returns what the code of a library has registered, or the message of its error.
     pub fn take_registered(&mut self) -> Result<Vec<Registered>, Vec<u8>> {
-        let registered = self.desk.registered.take().unwrap_or_default();
-        match self.runner.error.take() {
-            Some(error) => Err(failure::of_library(&error)),
-            None => Ok(registered.functions),
+        let mut functions = self.desk.registered.take().unwrap_or_default().functions;
+        if let Some(error) = self.runner.error.take() {
+            return Err(failure::of_library(&error));
         }
+        let [.., of_libraries] = &self.environments.apis;
+        let log = of_libraries.raw_get("log").map_err(|error| failure::message(&error))?;
+        let callbacks = functions.iter().map(|function| self.lua.registry_value(&function.callback));
+        let keeps_state = state::may_keep_state(&self.lua, callbacks, &log);
+        functions.iter_mut().for_each(|function| function.facts.keeps_state = keeps_state);
+        Ok(functions)
     }
 
     /// Chooses what functions of libraries find as globals.

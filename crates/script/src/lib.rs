@@ -33,7 +33,8 @@
 //! | `fiber.rs`, `desk.rs` | the script's own stack, and what script and host hand each other |
 //! | `sandbox.rs`, `api.rs`, `functions.rs` | what scripts find: globals, the table `redis`, `redis.register_function` |
 //! | `bounded.rs` | buffers with a limit |
-//! | `byte_code.rs` | tells which scripts assign global variables |
+//! | `byte_code.rs` | reads compiled code |
+//! | `state.rs` | tells which libraries may keep state in their variables |
 //! | `failure.rs` | errors, as scripts and as clients see them |
 //! | `native/` | the functions that are written against Lua's C interface |
 //! | `../lua/` | builds Lua with our repairs |
@@ -57,11 +58,13 @@ mod random;
 mod sandbox;
 mod scripting;
 mod sha1;
+mod state;
 mod wish;
 
 pub use self::sha1::Sha;
 pub use functions::{FunctionFacts, Library};
 pub use header::Flags;
 pub use interpreter::{Server, Setup};
+pub use libraries::JsonSettings;
 pub use scripting::{Facts, LoadError, Scripting};
 pub use wish::{Answer, LogLevel, Replicate, Wish};

@@ -21,13 +21,17 @@ mod structure;
 #[cfg(test)]
 mod tests;
 
-/// Sets the four globals.
-pub(crate) fn install(lua: &mlua::Lua) -> mlua::Result<()> {
-    let globals = lua.globals();
-    globals.raw_set("cjson", stack::create(lua, cjson::push)?)?;
+pub use cjson::{JsonSettings, Settings};
+use std::rc::Rc;
+
+/// Sets the four globals. Returns the settings of `cjson`.
+pub(crate) fn install(lua: &mlua::Lua) -> mlua::Result<Rc<Settings>> {
+    let (globals, settings) = (lua.globals(), Rc::default());
+    globals.raw_set("cjson", stack::create(lua, |stack| cjson::push(stack, Some(&settings)))?)?;
     globals.raw_set("struct", stack::create(lua, structure::push)?)?;
     globals.raw_set("cmsgpack", stack::create(lua, cmsgpack::push)?)?;
-    globals.raw_set("bit", stack::create(lua, bit::push)?)
+    globals.raw_set("bit", stack::create(lua, bit::push)?)?;
+    Ok(settings)
 }
 
 /// Returns the bytes before the first zero byte. The C libraries see only those of a text that they read as a C string.

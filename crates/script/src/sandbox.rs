@@ -24,7 +24,6 @@
 
 use crate::api;
 use crate::desk::Desk;
-use crate::libraries;
 use crate::native::{self, Environments};
 use crate::Server;
 use mlua::{Function, Lua, LuaString, Table, Value};
@@ -60,9 +59,8 @@ struct Sandbox<'a> {
     refuse_write: Function,
 }
 
-/// Takes Lua's standard globals, and returns what scripts and functions have instead.
+/// Takes Lua's standard globals with the [`LIBRARIES`], and returns what scripts and functions have instead.
 pub fn build(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Environments> {
-    libraries::install(lua)?;
     let sandbox = Sandbox { lua, real_of: lua.create_table()?, refuse_write: native::refuse_write(lua)? };
     let standard = lua.globals();
     sandbox.protect_builtins(&standard, desk)?;
@@ -77,14 +75,17 @@ pub fn build(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Environ
         }
         globals.raw_set("os", sandbox.read_only(&api::os(lua, desk)?)?)?;
     }
-    let api = api::common(lua, desk, server)?;
-    functions.raw_set("redis", sandbox.read_only(&api)?)?;
-    let api = api::common(lua, desk, server)?;
-    api::add_for_scripts(lua, desk, &api)?;
-    scripts.raw_set("redis", sandbox.read_only(&api)?)?;
+    let apis = [
+        api::common(lua, desk, server)?,
+        api::common(lua, desk, server)?,
+        api::for_libraries(lua, desk, server)?,
+    ];
+    let [of_scripts, of_functions, of_libraries] = &apis;
+    api::add_for_scripts(lua, desk, of_scripts)?;
+    scripts.raw_set("redis", sandbox.read_only(of_scripts)?)?;
+    functions.raw_set("redis", sandbox.read_only(of_functions)?)?;
     let library = lua.create_table()?;
-    let api = api::for_libraries(lua, desk, server)?;
-    library.raw_set("redis", sandbox.environment(&api)?)?;
+    library.raw_set("redis", sandbox.environment(of_libraries)?)?;
     for globals in [&scripts, &functions, &library] {
         globals.raw_set("server", globals.raw_get::<Value>("redis")?)?;
     }
@@ -96,6 +97,7 @@ pub fn build(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Environ
         globals: scripts,
         function_globals: functions,
         library_globals: library,
+        apis,
     };
     for (globals, seen) in [
         (&environments.globals, &environments.scripts),

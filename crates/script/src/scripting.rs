@@ -3,7 +3,8 @@
 use crate::desk::Call;
 use crate::functions::{FunctionFacts, Libraries, Library};
 use crate::header::{self, Flags};
-use crate::interpreter::{Interpreter, Setup};
+use crate::interpreter::{Interpreter, Server, Setup};
+use crate::libraries::JsonSettings;
 use crate::sha1::{Sha, ShaHasher};
 use crate::wish::{Answer, Wish};
 use mlua::RegistryKey;
@@ -117,6 +118,25 @@ impl Scripting {
         self.interpreter.seed_random(bits);
     }
 
+    /// Changes what scripts see of the server.
+    pub fn set_server(&mut self, server: Server) {
+        self.interpreter.set_server(server);
+    }
+
+    /// Gives the next script the settings of `cjson`, and takes back an earlier `math.randomseed`. If the host `has_sequence`, the
+    /// script asks for that before its first random number ([`Wish::Sequence`]). Without this call, a script finds what the last one
+    /// has left.
+    #[inline]
+    pub fn inherit(&mut self, json: JsonSettings, has_sequence: bool) {
+        self.interpreter.inherit(json, has_sequence);
+    }
+
+    /// Returns the settings of `cjson`, and how far a seeded sequence of `math.random` has come if the script has used one.
+    #[inline]
+    pub fn leftovers(&self) -> (JsonSettings, Option<u64>) {
+        self.interpreter.leftovers()
+    }
+
     // Scripts.
 
     /// Compiles a script, or finds it if it is known, and returns its name.
@@ -194,8 +214,9 @@ impl Scripting {
     /// Prepares the code of a library, which registers functions. Like a script it begins with the next
     /// [`resume`](Scripting::resume), and may be killed if it takes too long. When it has ended, call
     /// [`end_library`](Scripting::end_library). Panics if a script runs.
-    pub fn begin_library(&mut self, code: &[u8], replace: bool) -> Result<(), LoadError> {
-        let (name, text) = header::of_library(code).map_err(LoadError::Other)?;
+    pub fn begin_library(&mut self, code: impl Into<Arc<[u8]>>, replace: bool) -> Result<(), LoadError> {
+        let code = code.into();
+        let (name, text) = header::of_library(&code).map_err(LoadError::Other)?;
         if !replace && self.library(&name).is_some() {
             return Err(LoadError::Exists(name));
         }
@@ -204,7 +225,7 @@ impl Scripting {
             .interpreter
             .compile_library(text)
             .map_err(|message| LoadError::Other([&b"Error compiling function: "[..], &message].concat()))?;
-        self.running = Some(Running::Library(name, code.into()));
+        self.running = Some(Running::Library(name, code));
         self.interpreter.start(Call::Library, Ok(function), iter::empty(), iter::empty(), Protocol::Resp2);
         Ok(())
     }
@@ -244,17 +265,17 @@ impl Scripting {
         self.libraries.get(name)
     }
 
-    /// Removes a library with its functions. Returns whether there was one.
-    pub fn remove_library(&mut self, name: &str) -> bool {
-        let was_there = self.libraries.remove(name);
+    /// Removes the libraries that are not to stay, with their functions. Returns whether there was one.
+    pub fn retain_libraries(&mut self, stays: impl Fn(&Library) -> bool) -> bool {
+        let gone: Vec<String> = self.libraries().filter(|it| !stays(it)).map(|it| it.name.clone()).collect();
+        gone.iter().for_each(|name| self.libraries.remove(name));
         self.interpreter.release_functions();
-        was_there
+        !gone.is_empty()
     }
 
     /// Removes all libraries (FUNCTION FLUSH).
     pub fn remove_libraries(&mut self) {
-        self.libraries = Libraries::default();
-        self.interpreter.release_functions();
+        self.retain_libraries(|_| false);
     }
 
     /// Returns what is known of a function, or `None` if there is none with this name.

@@ -21,10 +21,12 @@ pub enum Wish<'a> {
         /// The line.
         text: &'a [u8],
     },
-    /// The script chooses where the commands that follow are replicated to. Answer [`Answer::Go`].
+    /// The script chooses where the commands that follow are replicated to. Answer [`Answer::Permission`].
     Replicate(Replicate),
     /// The script reads the clock (`os.clock`). Answer [`Answer::Clock`].
     Clock,
+    /// The script needs its first random number. Answer [`Answer::Sequence`], or [`Answer::Go`] if there is none.
+    Sequence,
     /// The script has run for a while. Look at the time and serve others; then answer [`Answer::Go`].
     Pause,
     /// The script has ended. Call [`Scripting::write_result`](crate::Scripting::write_result).
@@ -40,10 +42,12 @@ pub enum Answer<'a> {
     Reply(&'a Reply),
     /// The command was not run. This is the reason, with an error code if it begins with a dash, else without.
     Refused(&'a [u8]),
-    /// Whether the client may run the command; `None` if there is no such command.
+    /// Whether the client may run the command, or the script may replicate so; `None` if there is no such command.
     Permission(Option<bool>),
     /// The seconds on a clock that never goes back.
     Clock(f64),
+    /// How far the sequence of `math.random` has come that an earlier script has seeded.
+    Sequence(u64),
     /// The script has to end. This can be the answer to any wish. A script that catches the error fails again at its next
     /// instruction, so it may have more wishes, which are all [`Wish::Ended`] in the end.
     Kill,

@@ -6,3 +6,4 @@ mod support;
 mod against_redis;
 mod running;
 mod sandbox;
+mod state;

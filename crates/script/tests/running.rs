@@ -443,14 +443,16 @@ fn a_library_is_loaded_whole_or_not_at_all() {
     };
     assert_eq!(names(&scripting), ["f", "g"]);
     assert!(scripting.function(b"G").is_some() && scripting.function(b"h").is_none());
-    assert!(scripting.remove_library("a") && !scripting.remove_library("a"));
+    assert!(
+        scripting.retain_libraries(|it| it.name != "a") && !scripting.retain_libraries(|it| it.name != "a")
+    );
     assert!(scripting.function(b"f").is_none());
 }
 
 #[test]
 fn the_code_of_a_library_is_killed_when_it_takes_too_long() {
     let mut scripting = scripting();
-    scripting.begin_library(b"#!lua name=a\nwhile true do end", false).unwrap();
+    scripting.begin_library("#!lua name=a\nwhile true do end".as_bytes(), false).unwrap();
     assert!(matches!(scripting.resume(Answer::Go), Wish::Pause));
     assert!(matches!(scripting.resume(Answer::Kill), Wish::Ended));
     let error = scripting.end_library().unwrap_err();

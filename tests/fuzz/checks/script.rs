@@ -27,7 +27,7 @@ pub fn check(input: &[u8]) {
         Scripting::new(Setup { memory_limit: MEMORY, server: script::Server::redis([7, 2, 4]) });
     let inputs = || [&b"key"[..]].into_iter();
     if let Some(input) = input.strip_prefix(b"#") {
-        if scripting.begin_library(&[b"#!lua name=l\n", &expand(input)[..]].concat(), false).is_ok() {
+        if scripting.begin_library([b"#!lua name=l\n", &expand(input)[..]].concat(), false).is_ok() {
             run(&mut scripting);
             if scripting.end_library().is_ok() && scripting.function(b"f").is_some() {
                 scripting.begin_function(b"f", inputs(), inputs(), Protocol::Resp3);

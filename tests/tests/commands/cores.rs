@@ -470,7 +470,8 @@ fn a_long_script_is_told_of_by_every_core() {
 /// One core refuses commands because of the script, and the other does not.
 #[test]
 fn a_script_does_not_make_an_mset_half_done() {
-    let server = Setup::subject(2).with("busy-reply-threshold", "100").start();
+    let server =
+        Setup::subject(2).with("busy-reply-threshold", "100").with("min-active-cores", "all").start();
     let (low, high) = keys_of_both_cores(1);
     std::thread::scope(|scope| {
         let caller = scope.spawn(|| client(&server).call(&["EVAL", "while true do end", "1", &low[0]]));

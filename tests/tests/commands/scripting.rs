@@ -6,6 +6,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use ringslot_tests::active_cores::force;
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, info};
@@ -102,7 +103,8 @@ fn an_endless_script_runs_until_it_is_killed_and_others_go_on() {
         // Each command takes tens of milliseconds.
         "while true do redis.call('lcs', KEYS[2], KEYS[2], 'len') end",
     ] {
-        let server = Setup::subject(2).with("busy-reply-threshold", "50").start();
+        let server =
+            Setup::subject(2).with("busy-reply-threshold", "50").with("min-active-cores", "all").start();
         let [busy, free] = keys_by_core(&server);
         let mut caller = client(&server);
         let text = format!("{{{busy}}}text");
@@ -320,6 +322,70 @@ fn math_random_does_not_repeat_on_other_cores_or_after_a_flush() {
     let seeded = "math.randomseed(7) return math.random(1000000)";
     let [first, second] = keys_by_core(&server).map(|key| client.call(&["EVAL", seeded, "1", &key]));
     assert_eq!(first, second, "a script's own seed gives the same numbers on all cores");
+}
+
+#[test]
+fn the_variables_of_a_library_survive_a_long_call_and_a_change_of_the_announced_server() {
+    let library = "#!lua name=bank
+        local is_open = {}
+        redis.register_function('deposit', function(keys)
+            if not is_open[keys[1]] then redis.call('SET', keys[1], 100) is_open[keys[1]] = true end
+            for _ = 1, 2e6 do end
+            return redis.call('INCR', keys[1]) .. ' ' .. redis.SERVER_NAME
+        end)";
+    let server = Setup::subject(2).with("min-active-cores", "1").start();
+    let mut client = client(&server);
+    client.call(&["FUNCTION", "LOAD", library]).text();
+    for (cores, announced, expected) in [(1, "default", "101 redis"), (2, "valkey 9.1.0", "102 valkey")] {
+        force(&mut client, cores);
+        client.call(&["CONFIG", "SET", "announce-server", announced]).ok();
+        for key in keys_by_core(&server) {
+            assert_eq!(client.call(&["FCALL", "deposit", "1", &key]).text(), expected);
+        }
+    }
+}
+
+#[test]
+fn set_repl_does_what_it_says_or_is_refused() {
+    const WRITE: &str = "redis.set_repl(redis[KEYS[1]]) return redis.call('SET', KEYS[1], 1)";
+    const FLAGS: [&str; 4] = ["REPL_NONE", "REPL_AOF", "REPL_REPLICA", "REPL_ALL"];
+    let exist = |client: &mut Client| FLAGS.map(|flag| client.call(&["EXISTS", flag]).integer());
+    for (appendonly, here, replicated) in
+        [("no", [1, 1, 1, 1], [0, 0, 1, 1]), ("yes", [1, 0, 0, 1], [0, 0, 0, 1])]
+    {
+        let primary =
+            Setup::subject(2).with("appendonly", appendonly).with("repl-diskless-sync-delay", "0").start();
+        let replica = Setup::subject(1).start();
+        let (mut writer, mut reader) = (client(&primary), client(&replica));
+        reader.call(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]).ok();
+        writer.call(&["SET", "first", "1"]).ok();
+        assert_eq!(writer.call(&["WAIT", "1", "0"]).integer(), 1);
+        for flag in FLAGS {
+            let reply = writer.call(&["EVAL", WRITE, "1", flag]);
+            assert!(
+                !reply.is_error() || error_of(&reply).contains("not supported with 'appendonly yes'"),
+                "{reply:?}"
+            );
+        }
+        assert_eq!(writer.call(&["WAIT", "1", "0"]).integer(), 1);
+        assert_eq!((exist(&mut writer), exist(&mut reader)), (here, replicated));
+    }
+}
+
+#[test]
+fn wait_in_a_script_counts_who_has_the_earlier_writes_of_its_client() {
+    let primary = Setup::subject(2).with("appendonly", "yes").with("repl-diskless-sync-delay", "0").start();
+    let replica = Setup::subject(1).start();
+    let mut writer = client(&primary);
+    client(&replica).call(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]).ok();
+    let script = "return {redis.call('WAIT', 2, 0), unpack(redis.call('WAITAOF', 1, 1, 0))}";
+    let [a, b] = keys_by_core(&primary);
+    for call in [&["EVAL", script, "1", &a][..], &["EVAL", script, "2", &a, &b]] {
+        writer.call(&["SET", &a, "1"]).ok();
+        assert_eq!(writer.call(&["WAIT", "1", "0"]).integer(), 1);
+        writer.call(&["WAITAOF", "1", "0", "0"]);
+        assert_eq!(writer.call(call).items(), [1, 1, 0].map(Value::Integer));
+    }
 }
 
 #[test]

@@ -256,24 +256,19 @@ fn role(cx: &mut ReplicationExec<'_>, _: Args<'_>, reply: &mut Reply) -> Result 
 }
 
 /// WAIT numreplicas timeout. The reply is the number of replicas that have received what this client wrote.
-fn wait(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+fn wait(cx: &mut ReplicationExec<'_>, args: Args<'_>, _: &mut Reply) -> Result {
     if cx.facts.primary.is_some() {
         return Err(CommandError::wait_on_replica());
     }
     let replicas = integer(args.get(1))?.max(0) as u64;
     let until_ms = end_of_wait(cx, args.get(2))?;
-    if cx.session.in_script {
-        // What the script writes leaves this node when it has ended, so no replica has it.
-        reply.integer(0);
-        return Ok(());
-    }
     cx.action = Some(ReplicationAction::Wait { replicas, on_disk: false, here: false, until_ms });
     Ok(())
 }
 
 /// WAITAOF numlocal numreplicas timeout. The reply says whether this client's writes are on this node's disk, and
 /// on the disks of how many replicas.
-fn waitaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
+fn waitaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, _: &mut Reply) -> Result {
     let local = match integer(args.get(1))? {
         local @ 0..=1 => local == 1,
         _ => return Err(CommandError::not_between(0, 1)),
@@ -286,18 +281,11 @@ fn waitaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> R
     if local && !cx.config.appendonly() {
         return Err(CommandError::waitaof_without_aof());
     }
-    if cx.session.in_script {
-        // No disk has the writes of a script before the script has ended.
-        reply.array(2);
-        reply.integer(0);
-        reply.integer(0);
-        return Ok(());
-    }
     cx.action = Some(ReplicationAction::Wait { replicas, on_disk: true, here: local, until_ms });
     Ok(())
 }
 
-/// Returns when a WAIT or WAITAOF with this timeout ends at the latest. A transaction waits for nobody.
+/// Returns when a WAIT or WAITAOF with this timeout ends at the latest. A transaction or a script waits for nobody.
 fn end_of_wait(cx: &ReplicationExec<'_>, timeout: &[u8]) -> std::result::Result<Option<u64>, CommandError> {
     let until_ms = blocking::until_of_milliseconds(timeout, cx.now.unix_ms())?;
     Ok(if cx.session.in_exec { Some(cx.now.unix_ms()) } else { until_ms })

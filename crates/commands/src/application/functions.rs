@@ -142,6 +142,7 @@ fn flush(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     }
     let (functions, named) = (&cx.facts.node.functions, Named { flushes: true, names: Vec::new() });
     while !functions.replace(functions.version(), Vec::new(), shared(cx, &named))? {}
+    cx.facts.node.scripts.leftovers.reset_json(true);
     // Redis counts FLUSH as a change even where there was no library.
     note_change(cx);
     reply.ok();

@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub struct Library {
     /// The name that its first line declares.
     pub name: Arc<str>,
-    /// Its code.
+    /// Its code. Each FUNCTION LOAD makes a new allocation, by whose address a core knows which libraries it has run.
     pub code: Arc<[u8]>,
     /// How many functions it has.
     pub functions: usize,

@@ -3,6 +3,7 @@
 //! A core compiles a script when it first needs it, and forgets what it has compiled when [`Scripts::flushes`] changes. So a
 //! script that one core has loaded runs on every other, and none runs anywhere after SCRIPT FLUSH.
 
+use super::leftovers::Leftovers;
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,6 +19,8 @@ const OVERHEAD: usize = 512;
 /// The scripts of a node.
 #[derive(Debug, Default)]
 pub struct Scripts {
+    /// What scripts and functions have set for later ones.
+    pub leftovers: Leftovers,
     kept: Mutex<Kept>,
     flushes: AtomicU64,
     evicted: AtomicU64,
@@ -100,8 +103,9 @@ impl Scripts {
         self.evicted.store(0, Ordering::Relaxed);
     }
 
-    /// Forgets all scripts.
+    /// Forgets all scripts, and their settings of `cjson`.
     pub fn flush(&self) {
+        self.leftovers.reset_json(false);
         *self.kept() = Kept::default();
         self.flushes.fetch_add(1, Ordering::Release);
     }

@@ -1,6 +1,6 @@
 //! The beginning of a script: finds and compiles it, checks that it may run, and gives it its session and arguments.
 
-use super::{name_of, CoreState, Mode, Next, Running, Scripts};
+use super::{name_of, CoreState, Mode, Next, Running, Scripts, Why};
 use crate::admission::ScriptRights;
 use crate::confined::is_confined;
 use crate::{Engine, How};
@@ -58,6 +58,7 @@ impl Engine {
         let load = |scripting: &mut Scripting, body: &[u8]| {
             scripting.load(body).map_err(|error| CommandError::Bytes([b"ERR ", &*error.text()].concat()))
         };
+        let mut keeps_state = false;
         let (sha, flags) = match call {
             ScriptCall::ListLibraries => {
                 return self.list_libraries(scripting, args, reply).map(|()| Begun::Nothing)
@@ -103,6 +104,7 @@ impl Engine {
             ScriptCall::Function => {
                 self.bring_libraries(scripting)?;
                 let facts = scripting.function(args.get(1)).ok_or_else(CommandError::no_function)?;
+                keeps_state = facts.keeps_state;
                 (None, Some(facts.flags))
             }
         };
@@ -121,13 +123,20 @@ impl Engine {
         if may_begin_again && self.scripts.reaching.has(|| name_of(sha, args.get(1))) {
             return Ok(Begun::NeedsAllKeys);
         }
+        if keeps_state && mode != Mode::AllKeys {
+            self.scripts.reaching.remember(name_of(sha, args.get(1)), Why::KeepsState, 0);
+            return Ok(Begun::NeedsAllKeys);
+        }
+        if keeps_state {
+            self.bring_stateful(scripting)?;
+        }
         let mut running = self.scripts.spare.take().unwrap_or_else(|| Box::new(Running::new()));
         running.slots.clear();
         let named = args.from(3);
         (0..keys).for_each(|at| running.slots.push(slot::slot_of(named.get(at))));
         running.act_for(session);
         running.next = Next::Go;
-        running.sha = sha;
+        (running.sha, running.keeps_state) = (sha, keeps_state);
         running.name.clear();
         running.name.extend_from_slice(args.get(1));
         running.rights =
@@ -135,10 +144,13 @@ impl Engine {
         running.began = self.now;
         running.mode = mode;
         running.busy.clone_from(&core.busy);
-        running.records_for_snapshot = self.records_for_snapshot(mode, session, how);
+        running.records_for_snapshot = !keeps_state && self.records_for_snapshot(mode, session, how);
         (running.undo, running.told) = self.begin_undo(may_begin_again || running.records_for_snapshot);
         (running.work, running.full_steps, running.was_suspended) = (0, 0, false);
         let (keys, values) = ((0..keys).map(|at| named.get(at)), named.from(keys).iter());
+        let scripting =
+            self.scripts.stateful.scripting.as_deref_mut().filter(|_| keeps_state).unwrap_or(scripting);
+        self.scripts.leftovers.begin(&self.facts.node.scripts.leftovers, sha.is_none(), scripting);
         match sha {
             Some(sha) => scripting.begin(&sha, keys, values, session.protocol),
             None => scripting.begin_function(args.get(1), keys, values, session.protocol),

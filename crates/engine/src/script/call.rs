@@ -19,7 +19,7 @@ pub(super) enum Stop {
     NeedsAllKeys(Why),
     /// The command would change a huge value that a snapshot has to read first.
     AwaitsSnapshot,
-    /// The command needs the counters of all cores, or the state of the cluster.
+    /// The command needs the counters of all cores, the state of the cluster, or that of replicas.
     Gathers,
 }
 
@@ -69,7 +69,7 @@ impl Engine {
         if !running.rights.crosses_slots && self.facts.routing.is_some() {
             running.rights.slot = running.rights.slot.or(slot);
         }
-        if commands::only_shows_cluster(row) {
+        if commands::only_shows_cluster(row) || row.has(Trait::WaitsForReplicas) {
             return Err(Stop::Gathers);
         }
         if !is_here {
@@ -124,9 +124,7 @@ impl Engine {
                 self.now = began;
                 debug_assert!(outcome.is_answered(), "nothing waits in a script");
             }
-            () if row.has(Trait::ReadsFacts) || row.has(Trait::WaitsForReplicas) => {
-                self.read_facts(session, reply, args, &found)
-            }
+            () if row.has(Trait::ReadsFacts) => self.read_facts(session, reply, args, &found),
             () if !needs_counters() => self.visit_alone(session, reply, args, &found),
             () if self.check_tour(session, reply, args, &found) => return Err(Stop::Gathers),
             () => {}
@@ -147,9 +145,6 @@ impl Engine {
         // The home of a borrowed slot has made sure only of the named keys that they are not busy.
         if scope == Scope::Loan && row.is_write() && !names_all_keys(call, running.slots.len(), row, args) {
             return false;
-        }
-        if row.has(Trait::WaitsForReplicas) {
-            return true;
         }
         let mut is_here = needs_only_its_keys(row, args);
         let _ = row.for_each_key(args, |at| {

@@ -6,7 +6,8 @@
 //!
 //! 1. The script asks for all keys, and so waits until no key is busy. That takes a tick, so smaller values are written at once.
 //! 2. During a snapshot, a script on a core with all slices keeps an undo record for this, as long as that is cheap.
-//! 3. A script without a record has the value written at once. So has one that has borrowed all keys.
+//! 3. A script without a record has the value written at once. So has one that has borrowed all keys, and a function whose library
+//!    may keep state.
 
 use super::call::needs_only_its_keys;
 use super::{Mode, Running};

@@ -1,7 +1,7 @@
 //! The Lua state of a core. It is made for the core's first script, and SCRIPT FLUSH drops it unless it has functions.
 
 use crate::Engine;
-use config::Version;
+use config::{Announcement, Version};
 use script::Scripting;
 
 impl Engine {
@@ -14,7 +14,7 @@ impl Engine {
         self.scripts.flushes = flushes;
         self.scripts.reaching.clear();
         self.scripts.confined.clear();
-        // Functions keep the values of their variables.
+        // Libraries need not be compiled again.
         let functions = self.scripts.scripting.take_if(|scripting| scripting.libraries().next().is_some());
         self.scripts.scripting = functions.map(|mut scripting| {
             scripting.forget_all();
@@ -35,6 +35,8 @@ impl Engine {
             Some(scripting) if scripting.is_empty() => (0, scripting.memory() as u64),
             Some(scripting) => (scripting.memory() as u64, 0),
         };
+        totals.function_memory +=
+            self.scripts.stateful.scripting.as_ref().map_or(0, |lua| lua.memory() as u64);
     }
 
     /// Takes the Lua state out of the engine, or makes one. The caller puts it back.
@@ -46,19 +48,28 @@ impl Engine {
             (self.scripts.scripting, self.scripts.libraries, self.scripts.announced) =
                 (None, None, announced);
         }
-        let mut scripting = self.scripts.scripting.take().unwrap_or_else(|| {
-            let server = script::Server {
-                name: announced.name(),
-                redis_version: announced.redis_version().0,
-                // Both servers had the same versions up to the fork.
-                valkey_version: announced.valkey_version().unwrap_or(Version::FORK).0,
-            };
-            let mut scripting = Box::new(Scripting::new(script::Setup { memory_limit, server }));
-            // Otherwise all cores would draw the same numbers, and draw them again after SCRIPT FLUSH.
-            scripting.seed_random(self.random.bits());
-            scripting
-        });
+        let mut scripting = self.scripts.scripting.take().unwrap_or_else(|| self.new_lua());
         scripting.set_memory_limit(memory_limit);
         scripting
+    }
+
+    /// Makes a Lua state.
+    pub(super) fn new_lua(&mut self) -> Box<Scripting> {
+        let (memory_limit, server) =
+            (self.config.script_memory_limit(), server_of(self.config.announce_server()));
+        let mut scripting = Box::new(Scripting::new(script::Setup { memory_limit, server }));
+        // Otherwise all cores would draw the same numbers, and draw them again after SCRIPT FLUSH.
+        scripting.seed_random(self.random.bits());
+        scripting
+    }
+}
+
+/// Returns what scripts see of the server.
+pub(super) fn server_of(announced: Announcement) -> script::Server {
+    script::Server {
+        name: announced.name(),
+        redis_version: announced.redis_version().0,
+        // Both servers had the same versions up to the fork.
+        valkey_version: announced.valkey_version().unwrap_or(Version::FORK).0,
     }
 }

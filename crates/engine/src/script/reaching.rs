@@ -3,7 +3,7 @@
 //! A script that has only its own core must be ready to be undone, and some changes need a copy of the whole value for that
 //! (`undo.rs`). For a large value that takes longer than to get all keys. But with all keys, a long script stops every core. Therefore:
 //!
-//! 1. A script that has used keys of other cores begins with all keys from then on.
+//! 1. A script that has used keys of other cores begins with all keys from then on. So does a function whose library may keep state.
 //! 2. A script that has copied large values and was short begins with all keys, until one of its calls is long.
 //! 3. Other scripts copy large values. Copies for short scripts are wasted, so a core allows only [`PER_MS`] of them.
 //! 4. A script that could not end with borrowed slots takes all keys where it would borrow slots. If it was only too long,
@@ -25,6 +25,8 @@ pub enum Why {
     LargeValues,
     /// The script has borrowed slots, and does not end within its first step.
     TakesLong,
+    /// The script is a function whose library may keep state.
+    KeepsState,
 }
 
 /// What a core has learned about scripts.

@@ -1,7 +1,7 @@
 //! One step of a script: resumes Lua again and again, and answers what the script asks for.
 
 use super::call::{permission, Stop};
-use super::{Mode, ScriptStop, Why};
+use super::{Mode, ScriptStop, Why, MOST_LINES};
 use crate::Engine;
 use commands::{Gathered, Now, Session};
 use resp::{Args, OwnedBatch, Protocol, Reply};
@@ -15,8 +15,6 @@ const STEP_NS: u64 = 10_000_000;
 const LONG_STEPS: u32 = 4;
 /// The work that Lua does between two of its pauses.
 const PAUSE_WORK: u64 = 100;
-/// A step ends when the script has written so many lines for the log file.
-const MOST_LINES: usize = 100;
 
 /// What the script gets when it is resumed.
 #[derive(Debug)]
@@ -26,11 +24,12 @@ pub(super) enum Next {
     Refused(Vec<u8>),
     Permission(Option<bool>),
     Clock,
-    /// The script waits for a tour or the cluster's thread to answer this command. The flag says whether the core has asked.
+    Sequence(u64),
+    /// The script waits for a tour or the control plane to answer this command. The flag says whether the core has asked.
     Gathering(OwnedBatch, bool),
     /// The reply of this command, from what its tour has gathered.
     Gathered(OwnedBatch, Box<Gathered>),
-    /// This reply of the cluster's thread to this command.
+    /// This reply of the control plane to this command.
     Told(OwnedBatch, Box<Reply>),
 }
 
@@ -41,7 +40,7 @@ impl Engine {
         running.is_some_and(|running| running.full_steps >= LONG_STEPS && running.mode != Mode::AllKeys)
     }
 
-    /// Whether the script waits for a tour or for the cluster's thread. It cannot be killed meanwhile.
+    /// Whether the script waits for a tour or for the control plane. It cannot be killed meanwhile.
     pub fn script_waits(&self) -> bool {
         self.scripts.running.as_ref().is_some_and(|running| matches!(running.next, Next::Gathering(..)))
     }
@@ -54,7 +53,7 @@ impl Engine {
         (!std::mem::replace(has_begun, true)).then(|| (command.clone(), running.session.protocol))
     }
 
-    /// Gives the script the reply of the cluster's thread.
+    /// Gives the script the reply of the control plane.
     pub fn handle_reply_to_script(&mut self, reply: Reply) {
         let running = self.scripts.running.as_mut().expect("the script waits for the reply");
         if let Next::Gathering(command, _) = std::mem::replace(&mut running.next, Next::Go) {
@@ -75,21 +74,22 @@ impl Engine {
         if self.script_waits() || !std::mem::take(&mut self.facts.kills_script) {
             return;
         }
-        if let (Some(scripting), Some(running)) = (&mut self.scripts.scripting, &mut self.scripts.running) {
-            end_at_once(scripting);
-            running.next = Next::Go;
-        }
+        let Some(running) = &mut self.scripts.running else { return };
+        running.next = Next::Go;
+        let keeps_state = running.keeps_state;
+        end_at_once(self.scripts.lua(keeps_state).as_mut().expect("it runs the script"));
     }
 
     /// Runs one step of the script that the client's command `call` has begun. Returns why it has stopped, unless it has ended.
     pub(super) fn resume_script(
         &mut self,
-        scripting: &mut Scripting,
         client: &Session,
         call: Args<'_>,
         clock: Option<Now>,
     ) -> Option<ScriptStop> {
         let mut running = self.scripts.running.take().expect("it has begun");
+        let mut lua = self.scripts.lua(running.keeps_state).take().expect("it has begun the script");
+        let scripting = &mut *lua;
         let runs_to_end = running.mode == Mode::Confined { may_be_suspended: false };
         let now = std::mem::replace(&mut self.now, running.began);
         let (until, begun) = (running.work + STEP_WORK, self.stopwatch.begun());
@@ -118,6 +118,7 @@ impl Engine {
                 }
                 Next::Go => Answer::Go,
                 Next::Clock => Answer::Clock(self.stopwatch.age().as_secs_f64()),
+                Next::Sequence(state) => Answer::Sequence(*state),
                 Next::Reply => Answer::Reply(&running.reply),
                 Next::Refused(text) => Answer::Refused(text),
                 Next::Permission(permission) => Answer::Permission(*permission),
@@ -135,12 +136,20 @@ impl Engine {
                     Next::Clock
                 }
                 Wish::Log { level, text } => {
-                    self.scripts.lines.push((level, text.to_vec()));
+                    self.scripts.leftovers.lines.push((level, text.to_vec()));
                     Next::Go
                 }
+                Wish::Sequence => {
+                    let taken = self.scripts.leftovers.take_sequence(&self.facts.node.scripts.leftovers);
+                    taken.map_or(Next::Go, Next::Sequence)
+                }
                 Wish::Replicate(replicate) => {
-                    self.log.set_muted(!replicate.to_replicas);
-                    Next::Go
+                    // The AOF and the replicas get one stream.
+                    let is_possible = replicate.to_file == replicate.to_replicas || !self.config.appendonly();
+                    if is_possible {
+                        self.log.set_muted(!replicate.to_replicas);
+                    }
+                    Next::Permission(Some(is_possible))
                 }
                 Wish::Permission(args) => {
                     let translated = self.translate([args].into_iter());
@@ -171,7 +180,7 @@ impl Engine {
                 }
             };
             let is_used_up = running.work >= until || self.stopwatch.read_since(begun) >= STEP_NS;
-            if !runs_to_end && (is_used_up || self.scripts.lines.len() >= MOST_LINES) {
+            if !runs_to_end && (is_used_up || self.scripts.leftovers.lines.len() >= MOST_LINES) {
                 running.full_steps = running.full_steps.saturating_add(is_used_up.into());
                 break Some(ScriptStop::Suspended);
             }
@@ -180,6 +189,7 @@ impl Engine {
             self.begin_again_with_all_keys(scripting, &mut running, Why::TakesLong);
             stop = Some(ScriptStop::NeedsAllKeys);
         }
+        *self.scripts.lua(running.keeps_state) = Some(lua);
         self.now = now;
         running.was_suspended |= stop.is_some();
         match stop {

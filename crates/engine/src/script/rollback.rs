@@ -40,6 +40,11 @@ impl Rollback {
         }
     }
 
+    /// Whether the script or transaction that runs may be rolled back.
+    pub(super) fn is_possible(&self) -> bool {
+        self.is_possible
+    }
+
     /// Whether a transaction is being tried.
     pub(super) fn has_trial(&self) -> bool {
         self.trial.is_some()
@@ -99,6 +104,7 @@ impl Engine {
     fn roll_back(&mut self, undo: Option<Undo>, told: Told) {
         self.log.drop_transaction();
         self.log.set_muted(false);
+        self.scripts.leftovers.roll_back(&self.facts.node.scripts.leftovers);
         undo.into_iter().for_each(|undo| undo.undo(&mut self.keyspace, &self.settings.types));
         self.scripts.rollback.is_possible = false;
         let mut expired = std::mem::take(&mut self.scripts.rollback.expired);
@@ -140,6 +146,7 @@ impl Engine {
             return self.roll_back(Some(undo), told);
         }
         self.scripts.rollback.is_possible = false;
+        self.scripts.leftovers.commit(&self.facts.node.scripts.leftovers);
         if let (copied @ 1.., Some(last)) = (undo.commit(&mut self.keyspace), &self.scripts.spare) {
             self.scripts.reaching.remember(name_of(last.sha, &last.name), Why::LargeValues, copied);
         }

@@ -123,6 +123,7 @@ impl Core {
         }
         self.engine.look_at_audience();
         self.engine.forget_flushed_scripts();
+        self.engine.forget_removed_libraries();
         if self.id == 0 {
             let node = &self.engine.facts().node;
             node.cursors.end_idle(&node.definitions, now_ms);

@@ -24,6 +24,11 @@ impl Core {
                 self.engine.handle_reply_to_script(reply)
             }
             FromControl::Reply(conn, reply) => self.control_replied(conn, reply),
+            FromControl::Unblocked(conn, why) if conn.errand().is_some() => {
+                let mut reply = resp::Reply::default();
+                why.write(&mut reply);
+                self.engine.handle_reply_to_script(reply)
+            }
             FromControl::Unblocked(conn, why) => self.control_unblocked(conn, &why),
             FromControl::HandOver(conn) => self.hand_over(conn),
             FromControl::Informed(conn) => self.informed(conn),

@@ -11,7 +11,7 @@
 //! 2. A script that names keys of several cores borrows their slots (`loans/lend.rs`). If it takes long with them, or if any script
 //!    needs keys of other cores that it has not named, it begins again when all keys of the node are here (`tours/all_keys.rs`).
 //! 3. A script that calls INFO or the like waits for a tour. That tour locks nothing, so it waits for nobody.
-//! 4. A script that calls CLUSTER INFO or the like waits for the cluster's thread, whose reply waits for no core.
+//! 4. A script that calls CLUSTER INFO, WAIT or the like waits for the control plane, whose reply waits for no core and no replica.
 
 use crate::control::ControlRequest;
 use crate::core::plan::Plan;
@@ -79,9 +79,9 @@ impl Core {
     pub(crate) fn go_on_with_script(&mut self) -> bool {
         let Some(mut batch) = self.parked.pop(Queue::Script) else { return false };
         if let Some((command, protocol)) = self.engine.poll_question_of_script() {
-            match table().find(command.args(0)).is_some_and(|(_, row)| commands::only_shows_cluster(row)) {
-                true => self.ask_cluster_for_script(&batch, command, protocol),
-                false => self.start_tour_of_script(command),
+            match table().find(command.args(0)).map(|(_, row)| row.run) {
+                Some(Run::EveryCore(_)) => self.start_tour_of_script(command),
+                _ => self.ask_control_for_script(&batch, command, protocol),
             }
         }
         self.engine.kill_script_if_asked();
@@ -113,9 +113,9 @@ impl Core {
         self.run_ready();
     }
 
-    /// Sends a command of a batch's script to the cluster's thread. The reply comes under the name of an errand.
-    fn ask_cluster_for_script(&mut self, batch: &Batch, command: OwnedBatch, protocol: Protocol) {
-        let session = Session { protocol, transaction: None, ..batch.session.clone() };
+    /// Sends a command of a batch's script to the control plane. The reply comes under the name of an errand.
+    fn ask_control_for_script(&mut self, batch: &Batch, command: OwnedBatch, protocol: Protocol) {
+        let session = Session { protocol, transaction: None, in_exec: true, ..batch.session.clone() };
         let conn = ConnId::of_errand(0);
         let routing = self.engine.facts().routing.clone();
         self.outbox.tell(Box::new(ControlRequest {
@@ -124,7 +124,7 @@ impl Core {
             session,
             command,
             routing,
-            highest: 0,
+            highest: batch.highest,
         }));
     }
 

@@ -7,8 +7,9 @@ mod decode;
 mod encode;
 mod number;
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::ffi::CStr;
+use std::rc::Rc;
 
 use super::cast::to_i64;
 use super::stack::{Failure, Function, Index, Lent, Line, Outcome, Stack, Value};
@@ -20,14 +21,25 @@ const ARRAY_MARK: &CStr = c"__is_cjson_array";
 /// What the functions of one library share.
 #[derive(Default)]
 struct State {
-    settings: Settings,
+    own: Settings,
+    /// The settings of the global `cjson`, which the host reads and writes, too.
+    global: OnceCell<Rc<Settings>>,
     encoder: Lent<encode::Buffers>,
     decoder: Lent<decode::Buffers>,
 }
 
+impl State {
+    fn settings(&self) -> &Settings {
+        self.global.get().map_or(&self.own, Rc::as_ref)
+    }
+}
+
+/// The settings of `cjson` for the host. Each number has the bits in which a setting differs from its default.
+pub type JsonSettings = [i32; 10];
+
 /// The settings. Those with names are numbers too: 0 is the first name.
 #[derive(Debug)]
-struct Settings {
+pub struct Settings {
     /// Whether arrays that are mostly holes become objects. Otherwise they are errors.
     sparse_convert: Cell<i32>,
     /// An array is too sparse if it is longer than this many times its elements. 0 allows any.
@@ -65,39 +77,76 @@ impl Default for Settings {
     }
 }
 
-/// Pushes the library, with default settings.
-pub(super) fn push(stack: &mut Stack<'_>) {
+impl Settings {
+    /// Returns all settings.
+    #[inline]
+    pub fn get(&self) -> JsonSettings {
+        let (all, defaults) = (self.all(), Settings::default().all().map(Cell::get));
+        std::array::from_fn(|at| all[at].get() ^ defaults[at])
+    }
+
+    /// Changes all settings.
+    #[inline]
+    pub fn set(&self, settings: JsonSettings) {
+        for ((setting, default), bits) in self.all().into_iter().zip(Settings::default().all()).zip(settings)
+        {
+            setting.set(default.get() ^ bits);
+        }
+    }
+
+    #[inline]
+    fn all(&self) -> [&Cell<i32>; 10] {
+        [
+            &self.sparse_convert,
+            &self.sparse_ratio,
+            &self.sparse_safe,
+            &self.encode_max_depth,
+            &self.decode_max_depth,
+            &self.encode_invalid_numbers,
+            &self.decode_invalid_numbers,
+            &self.decode_array_with_array_mt,
+            &self.encode_number_precision,
+            &self.encode_keep_buffer,
+        ]
+    }
+}
+
+/// Pushes the library. Unless it gets the `global` settings, it has its own, with their defaults.
+pub(super) fn push(stack: &mut Stack<'_>, global: Option<&Rc<Settings>>) {
     let functions = [
         Function::new("encode", encode::encode),
         Function::new("decode", decode::decode),
         Function::new("encode_sparse_array", encode_sparse_array),
         Function::new("encode_max_depth", |stack, state: &State| {
-            one_integer(stack, &state.settings.encode_max_depth, 1, i32::MAX)
+            one_integer(stack, &state.settings().encode_max_depth, 1, i32::MAX)
         }),
         Function::new("decode_max_depth", |stack, state: &State| {
-            one_integer(stack, &state.settings.decode_max_depth, 1, i32::MAX)
+            one_integer(stack, &state.settings().decode_max_depth, 1, i32::MAX)
         }),
         Function::new("encode_number_precision", |stack, state: &State| {
-            one_integer(stack, &state.settings.encode_number_precision, 1, 14)
+            one_integer(stack, &state.settings().encode_number_precision, 1, 14)
         }),
         Function::new("encode_keep_buffer", |stack, state: &State| {
-            one_choice(stack, &state.settings.encode_keep_buffer, &[b"off", b"on"])
+            one_choice(stack, &state.settings().encode_keep_buffer, &[b"off", b"on"])
         }),
         Function::new("encode_invalid_numbers", |stack, state: &State| {
-            one_choice(stack, &state.settings.encode_invalid_numbers, &[b"off", b"on", b"null"])
+            one_choice(stack, &state.settings().encode_invalid_numbers, &[b"off", b"on", b"null"])
         }),
         Function::new("decode_invalid_numbers", |stack, state: &State| {
-            one_choice(stack, &state.settings.decode_invalid_numbers, &[b"off", b"on"])
+            one_choice(stack, &state.settings().decode_invalid_numbers, &[b"off", b"on"])
         }),
         Function::new("decode_array_with_array_mt", |stack, state: &State| {
-            one_choice(stack, &state.settings.decode_array_with_array_mt, &[b"off", b"on"])
+            one_choice(stack, &state.settings().decode_array_with_array_mt, &[b"off", b"on"])
         }),
         Function::new("new", |stack, _: &State| {
-            push(stack);
+            push(stack, None);
             Ok(1)
         }),
     ];
-    stack.push_library(&functions, 0);
+    let state = stack.push_library(&functions, 0);
+    if let Some(global) = global {
+        state.global.get_or_init(|| Rc::clone(global));
+    }
     let library = stack.height();
     stack.push_string(b"null");
     stack.push_null();
@@ -111,7 +160,7 @@ pub(super) fn push(stack: &mut Stack<'_>) {
 
 /// cjson.encode_sparse_array([convert [, ratio [, safe]]]): the three settings.
 fn encode_sparse_array(stack: &mut Stack<'_>, state: &State) -> Outcome {
-    let settings = &state.settings;
+    let settings = state.settings();
     complete_arguments(stack, 3)?;
     choose(stack, 1, &settings.sparse_convert, &[b"off", b"on"])?;
     set_integer(stack, 2, &settings.sparse_ratio, 0, i32::MAX)?;

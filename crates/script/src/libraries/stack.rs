@@ -461,12 +461,17 @@ impl<'call> Stack<'call> {
     }
 
     /// Pushes a table of functions that share a state. `size` is the number of entries for which the table has room.
-    /// Allocates.
-    pub(super) fn push_library<T: Default + 'static>(&mut self, functions: &[Function<T>], size: Index) {
+    /// Returns the state. Allocates.
+    pub(super) fn push_library<T: Default + 'static>(
+        &mut self,
+        functions: &[Function<T>],
+        size: Index,
+    ) -> &T {
         const { assert!(align_of::<T>() <= align_of::<f64>(), "Lua aligns userdata for a double") };
         assert!(self.reserve(7), "there is room at the start of a call");
         // SAFETY: there is room for all values. The userdata holds a `T` before anything can use it or fail, and
-        // `drop_state` fits this type. Each function finds the upvalues that it expects.
+        // `drop_state` fits this type. Each function finds the upvalues that it expects. Lua frees nothing while the
+        // result borrows the stack.
         unsafe {
             ffi::lua_createtable(self.state, 0, size);
             let state = ffi::lua_newuserdata(self.state, size_of::<T>());
@@ -484,8 +489,9 @@ impl<'call> Stack<'call> {
                 ffi::lua_rawset(self.state, -5);
             }
             ffi::lua_settop(self.state, -3);
+            self.height += 1;
+            &*state.cast::<T>()
         }
-        self.height += 1;
     }
 
     /// Returns the bytes of a string. A number becomes a string first, which allocates.
@@ -578,7 +584,7 @@ impl<T> Function<T> {
 }
 
 /// Creates a table that `build` pushes.
-pub(super) fn create(lua: &mlua::Lua, build: fn(&mut Stack<'_>)) -> mlua::Result<mlua::Table> {
+pub(super) fn create(lua: &mlua::Lua, build: impl Fn(&mut Stack<'_>) + Copy) -> mlua::Result<mlua::Table> {
     // SAFETY: mlua calls the closure as a function of Lua, in protected mode. `build` cannot keep the stack.
     unsafe { lua.exec_raw((), |state| build(&mut Stack::new(state))) }
 }

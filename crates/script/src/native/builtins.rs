@@ -5,7 +5,7 @@
 //! the real table in `real_of`.
 
 use super::{address, closure, desk_of, push, raise_at_caller};
-use crate::desk::Desk;
+use crate::desk::{Asked, Desk, Given};
 use mlua::ffi::{self, lua_State};
 use mlua::{Function, Lua, Table};
 use std::ffi::c_int;
@@ -186,7 +186,11 @@ pub fn random(lua: &Lua, desk: &Rc<Desk>) -> mlua::Result<Function> {
     unsafe extern "C-unwind" fn random(state: *mut lua_State) -> c_int {
         // SAFETY: the arguments are checked before they are used.
         unsafe {
-            let share = desk_of(state).random.next();
+            let desk = desk_of(state);
+            let share = desk.random.next(|| match desk.ask(Asked::Sequence) {
+                Given::Sequence(seeded) => Some(seeded),
+                _ => None,
+            });
             let (lowest, highest) = match ffi::lua_gettop(state) {
                 0 => {
                     ffi::lua_pushnumber(state, share);

@@ -90,7 +90,9 @@ unsafe fn ask(state: *mut lua_State, asked: Asked) -> bool {
             Given::Permission(None) => {
                 push_error(state, b"Invalid command passed to redis.acl_check_cmd()", false);
             }
-            Given::Go | Given::Clock(_) => push_error(state, b"The command was not answered", false),
+            Given::Go | Given::Clock(_) | Given::Sequence(_) => {
+                push_error(state, b"The command was not answered", false)
+            }
             Given::Kill => push_error(state, killed(desk).as_bytes(), false),
         }
     }

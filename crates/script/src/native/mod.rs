@@ -142,6 +142,19 @@ pub fn compile(
     })
 }
 
+/// Returns the value of a function's upvalue, or `None` behind the last one. They count from 0.
+pub fn upvalue(lua: &Lua, function: &Function, at: usize) -> mlua::Result<Option<Value>> {
+    let mut exists = false;
+    // SAFETY: the function is the only value on the stack. Lua checks the number, and pushes the upvalue if there is one.
+    let value = unsafe {
+        lua.exec_raw(function, |state| {
+            exists = !ffi::lua_getupvalue(state, 1, at as c_int + 1).is_null();
+            ffi::lua_remove(state, 1);
+        })?
+    };
+    Ok(exists.then_some(value))
+}
+
 /// Makes a function that can raise any value of Lua from one that returns whether it has failed, and then its results
 /// or the error. `mlua` alone raises only values of its own.
 ///

@@ -22,6 +22,8 @@ pub struct Environments {
     pub function_globals: Table,
     /// The table behind the globals of functions while the code of a library runs.
     pub library_globals: Table,
+    /// The tables behind `redis`: for scripts, for functions, and while the code of a library runs.
+    pub apis: [Table; 3],
 }
 
 // The upvalues of `call`, after the desk.

@@ -127,7 +127,7 @@ impl Host {
                         Some(command(&mut self.commands, &mut self.resp2, &args).as_ref().map(|_| true));
                 }
                 Wish::Log { level, text } => self.log.push((level, text.to_vec())),
-                Wish::Replicate(_) | Wish::Clock | Wish::Pause => {}
+                Wish::Replicate(_) | Wish::Clock | Wish::Sequence | Wish::Pause => {}
                 Wish::Ended => break,
             }
         }

@@ -172,9 +172,9 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
             80..=99 => sim::run_with_tight_budget(seed),
             _ => Ok(()),
         }),
-        Part::Parking => {
-            sim::run_with_parking(seed).and_then(|()| sim::run_crossing(seed | sim::world::PARKING).map(drop))
-        }
+        Part::Parking => sim::run_with_parking(seed)
+            .and_then(|()| sim::run_crossing(seed | sim::world::PARKING).map(drop))
+            .and_then(|()| sim::world::run_variables(seed | sim::world::PARKING)),
         Part::Links => {
             sim::run_linked_keys(seed).and_then(|()| sim::run_linked_keys(seed | sim::world::PARKING))
         }

@@ -16,6 +16,7 @@ mod parking;
 pub(crate) mod replay;
 mod replica;
 mod tight_budget;
+mod variables;
 mod workload;
 
 use crate::client::{encode_op, Client};
@@ -40,6 +41,7 @@ pub use linked_keys::run_linked_keys;
 pub use long_hold::run_with_long_hold;
 pub use parking::PARKING;
 pub use tight_budget::run_with_tight_budget;
+pub use variables::run_variables;
 
 /// A run that needs more steps than this is stuck.
 const STEPS: u64 = 20_000;

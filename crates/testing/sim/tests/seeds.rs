@@ -57,6 +57,13 @@ in_chunks!(
     cores_that_park: (0..500).map(|seed| seed | sim::world::PARKING),
 );
 
+in_chunks!(
+    a_library_has_one_set_of_variables,
+    |seeds| run_all(seeds, sim::world::run_variables),
+    active_cores: 0..100,
+    cores_that_park: (0..150).map(|seed| seed | sim::world::PARKING),
+);
+
 mod with_every_value_compressed {
     use super::*;
 

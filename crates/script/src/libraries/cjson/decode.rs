@@ -42,8 +42,8 @@ pub(super) fn decode(stack: &mut Stack<'_>, state: &State) -> Outcome {
         }
         let Buffers { unescaped, open } = buffers;
         let mut reader = Reader { text: until_zero(text), at: 0, start: 0, unescaped };
-        read_value(stack, &state.settings, &mut reader, open)?;
-        match reader.next(stack, &state.settings) {
+        read_value(stack, state.settings(), &mut reader, open)?;
+        match reader.next(stack, state.settings()) {
             Token::End => Ok(1),
             found => Err(reader.unexpected(stack, "the end", found)),
         }

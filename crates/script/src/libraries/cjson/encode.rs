@@ -43,9 +43,9 @@ pub(super) fn encode(stack: &mut Stack<'_>, state: &State) -> Outcome {
     }
     stack.with_buffer(&state.encoder, |stack, buffers| {
         buffers.output.set_limit(stack.memory_limit());
-        write(stack, &state.settings, buffers)?;
+        write(stack, state.settings(), buffers)?;
         stack.push_output(&buffers.output)?;
-        if state.settings.encode_keep_buffer.get() == 0 {
+        if state.settings().encode_keep_buffer.get() == 0 {
             *buffers = Buffers::default();
         }
         Ok(1)
