@@ -81,6 +81,8 @@ pub(crate) struct Scripts {
     /// Whether each script that has begun here is confined.
     confined: BTreeMap<Sha, bool>,
     running: Option<Box<Running>>,
+    /// How many steps of all scripts have used up their work or time.
+    full_steps: u64,
     pub(crate) rollback: Rollback,
     /// The last script, whose buffers the next one reuses.
     spare: Option<Box<Running>>,

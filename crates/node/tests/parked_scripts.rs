@@ -76,7 +76,10 @@ fn cores_wake_between_two_long_scripts() {
         assert_eq!(send(&mut node, client, &["EVAL", WRITES_FIRST, "1", &key, LONG], 2), "");
     }
     node.turn(0, |core| core.set_wanted_cores(2));
+    assert!(node.cores[0].load_of_scripts().1, "the second call waits");
     while node.cores[0].active_cores() == 1 {
+        // The script takes longer than the cores may prepare.
+        node.pass_ms(20);
         assert!(node.step(), "the node is at rest with one core");
     }
     assert_eq!([node.text(0), node.text(2)], [":1\r\n", ""]);

@@ -40,6 +40,12 @@ impl Engine {
         running.is_some_and(|running| running.full_steps >= LONG_STEPS && running.mode != Mode::AllKeys)
     }
 
+    /// Returns how many steps of all scripts have used up their work or time.
+    #[inline]
+    pub fn script_steps(&self) -> u64 {
+        self.scripts.full_steps
+    }
+
     /// Whether the script waits for a tour or for the control plane. It cannot be killed meanwhile.
     pub fn script_waits(&self) -> bool {
         self.scripts.running.as_ref().is_some_and(|running| matches!(running.next, Next::Gathering(..)))
@@ -182,6 +188,7 @@ impl Engine {
             let is_used_up = running.work >= until || self.stopwatch.read_since(begun) >= STEP_NS;
             if !runs_to_end && (is_used_up || self.scripts.leftovers.lines.len() >= MOST_LINES) {
                 running.full_steps = running.full_steps.saturating_add(is_used_up.into());
+                self.scripts.full_steps += u64::from(is_used_up);
                 break Some(ScriptStop::Suspended);
             }
         };

@@ -116,6 +116,13 @@ impl Coordinator {
         }
     }
 
+    /// Gives the cores their whole time to prepare again, because nobody has waited for the change so far.
+    pub fn renew_patience(&mut self, now_ms: u64) {
+        if matches!(self.stage, Stage::Preparing { .. }) {
+            self.began_ms = now_ms;
+        }
+    }
+
     /// Sets how many cores the load needs.
     pub fn set_wanted(&mut self, cores: u8) {
         self.wanted = cores.clamp(1, self.cores);

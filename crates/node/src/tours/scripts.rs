@@ -12,6 +12,7 @@
 //!    needs keys of other cores that it has not named, it begins again when all keys of the node are here (`tours/all_keys.rs`).
 //! 3. A script that calls INFO or the like waits for a tour. That tour locks nothing, so it waits for nobody.
 //! 4. A script that calls CLUSTER INFO, WAIT or the like waits for the control plane, whose reply waits for no core and no replica.
+//! 5. Parked cores wake between two scripts. They wait for a script that holds all slices, because all commands do so anyway.
 
 use crate::control::ControlRequest;
 use crate::core::plan::Plan;
@@ -29,7 +30,17 @@ use commands::{Command, Run, Session};
 use engine::{CoreState, Scope, ScriptStop};
 use resp::{OwnedBatch, Protocol};
 
+/// For how long a script can make parked cores wait to wake. SCRIPT KILL and other tours wait meanwhile.
+const EXCUSED_MS: u64 = 2_000;
+
 impl Core {
+    /// Returns how many steps of scripts have ended before their script, and whether commands wait for a suspended script. The
+    /// commands of long scripts are too few to measure the load by them.
+    #[inline]
+    pub fn load_of_scripts(&self) -> (u64, bool) {
+        (self.engine.script_steps(), self.engine.has_script() && self.locks.is_core_awaited())
+    }
+
     /// Returns what a script that begins or is resumed has to know about this core.
     pub(crate) fn state_for_script(&self, holding: Holding<'_>) -> CoreState {
         let is_free = self.busy.is_empty() && !self.locks.has_taken_slots() && !self.tours.has_lent_keys();
@@ -86,6 +97,7 @@ impl Core {
         }
         self.engine.kill_script_if_asked();
         self.look_at_time_of_script();
+        self.excuse_script();
         batch.work = None;
         let found = self.engine.find(batch.commands.args(batch.next));
         self.carry_out_next(&mut batch, &found, Plan::Run, Holding::Nothing);
@@ -97,6 +109,16 @@ impl Core {
         self.departures.push_back(batch);
         self.open_after_script();
         true
+    }
+
+    /// Keeps a change of the active cores from being called off for the suspended script (rule 5).
+    fn excuse_script(&mut self) {
+        let now_ms = self.now().unix_ms();
+        let is_young =
+            self.facts().slow_script.as_ref().is_some_and(|it| now_ms.abs_diff(it.since_ms) < EXCUSED_MS);
+        if is_young && self.homes.are_all_at(self.id) && self.engine.gates().busy_script.is_none() {
+            self.coordinator.iter_mut().for_each(|coordinator| coordinator.renew_patience(now_ms));
+        }
     }
 
     /// Lets other commands run, after the suspended script has ended or was rolled back.

@@ -150,6 +150,11 @@ impl Locks {
         self.gate.closed
     }
 
+    /// Whether somebody waits for the core as a whole.
+    pub fn is_core_awaited(&self) -> bool {
+        !self.gate.queue.is_empty() || !self.gate.late.is_empty()
+    }
+
     /// Whether nothing is locked and nobody waits.
     pub fn idle(&self) -> bool {
         self.held.is_empty()

@@ -38,7 +38,7 @@ pub struct Reading {
 pub struct Counts {
     /// The pieces of input from clients, and the commands from other cores.
     pub requests: u64,
-    /// The commands that have run.
+    /// The commands that have run. Each step of a long script counts as one.
     pub commands: u64,
     /// The bytes from and to clients.
     pub bytes: u64,

@@ -107,12 +107,17 @@ impl LoadWatch {
         has_stand_in: impl FnOnce() -> bool,
     ) -> bool {
         let (now_us, totals) = (runtime::clock::mono_us(), &core.facts().totals);
+        let (script_steps, waits_for_script) = core.load_of_scripts();
         let counts = Counts {
             requests: totals.reads + totals.commands_from_cores,
-            commands: totals.commands,
+            commands: totals.commands + script_steps,
             bytes: totals.net_input + totals.net_output,
         };
-        self.meter.note_turn(now_us.saturating_sub(io.now().mono_us), counts, has_backlog);
+        self.meter.note_turn(
+            now_us.saturating_sub(io.now().mono_us),
+            counts,
+            has_backlog || waits_for_script,
+        );
         self.meter.is_due(now_us) && self.take_reading(core, io, now_us, has_stand_in())
     }
 
