@@ -655,8 +655,9 @@ impl Cluster {
         myself.bus_port = settings.announced_bus_port();
         myself.core_ports = settings.core_ports;
         myself.client_addresses = settings.announce_client_addresses;
-        myself.hostname = settings.announce_hostname.unwrap_or_default();
-        myself.human_nodename = settings.announce_human_nodename.unwrap_or_default();
+        let name = |name: Option<String>, valid| text::accept(name?.as_bytes(), valid);
+        myself.hostname = name(settings.announce_hostname, text::is_hostname).unwrap_or_default();
+        myself.human_nodename = name(settings.announce_human_nodename, text::is_nodename).unwrap_or_default();
         myself.zone = text::zone(settings.zone.as_bytes());
         myself.no_failover = settings.no_failover;
         myself.is_witness = settings.is_witness;

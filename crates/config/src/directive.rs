@@ -126,6 +126,8 @@ pub enum Check {
     AppendDir,
     ShutdownFlags,
     NodeName,
+    NodeAddress,
+    Zone,
     ClusterSecret,
     HostName,
     Ipv4,

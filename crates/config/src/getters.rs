@@ -297,6 +297,10 @@ impl Config {
         config_cluster = ConfigCluster;
         /// Ringslot only: whether the console shows the values of keys to a visitor who has not logged in.
         admin_show_values = AdminShowValues;
+        /// Whether the memory of the allocators is kept out of transparent huge pages.
+        disables_thp = DisableThp;
+        /// Whether the log leaves out keys, values and the names of clients.
+        hides_user_data = HideUserDataFromLog;
         /// Ringslot only: whether each core has a port of its own, which clients are told for its slots.
         cluster_core_ports = ClusterCorePorts;
         /// Ringslot only: whether a replica that becomes a primary closes the connections of StackExchange.Redis.

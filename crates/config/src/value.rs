@@ -12,6 +12,7 @@ use std::borrow::Cow;
 use crate::directive::{Check, Directive, Kind, NumberForm, Special};
 use crate::seeds;
 use crate::Announcement;
+use syntax::names;
 
 const MIB: u64 = 1 << 20;
 /// The default of `client-output-buffer-limit replica`.
@@ -159,8 +160,6 @@ pub(crate) fn active_cores(text: &[u8]) -> Option<u8> {
 
 /// The most addresses that `bind` may have, as in Redis.
 const MOST_ADDRESSES: usize = 16;
-/// A host name must be shorter than this to fit into messages of the cluster bus.
-const HOST_NAME_LIMIT: usize = 256;
 const LOWEST_HZ: i128 = 1;
 const HIGHEST_HZ: i128 = 500;
 const SMALLEST_BACKLOG: i128 = 16 << 10;
@@ -540,6 +539,7 @@ pub(crate) fn show_percentile(percentile: f64) -> String {
 }
 
 fn check(check: Check, value: &Value) -> Result<(), BadValue> {
+    const NO_HOST_NAME: &str = "Hostnames may only contain alphanumeric characters, hyphens or dots";
     let text = match value {
         Value::Text(text) => text.as_deref().unwrap_or_default(),
         Value::Choice(bits) if check == Check::ShutdownFlags && bits & 1 != 0 && bits & 2 != 0 => {
@@ -554,19 +554,22 @@ fn check(check: Check, value: &Value) -> Result<(), BadValue> {
         Check::AppendName if is_path => bad("appendfilename can't be a path, just a filename"),
         Check::AppendDir if text.is_empty() => bad("appenddirname can't be empty"),
         Check::AppendDir if is_path => bad("appenddirname can't be a path, just a dirname"),
-        Check::NodeName if text.iter().any(|byte| b"!#$%&()*+:;<>?@[]^{|}~".contains(byte)) => {
+        Check::NodeName if !names::is_nodename(text) => {
             bad("Announced human node name contained invalid character")
+        }
+        Check::NodeAddress if text.len() > names::LONGEST_ADDRESS => {
+            bad("Hostnames for cluster-announce-ip must be less than 46 characters")
+        }
+        Check::NodeAddress if !names::is_address(text) => bad(NO_HOST_NAME),
+        Check::Zone if !names::is_zone(text) => {
+            bad("a zone is up to 255 bytes of UTF-8 without control characters")
         }
         // One recorded handshake is enough to test guesses of the secret, without any further connection.
         Check::ClusterSecret if (1..32).contains(&text.len()) => {
             bad("the secret must have at least 32 random characters, such as those of 'openssl rand -hex 32'")
         }
-        Check::HostName if text.len() >= HOST_NAME_LIMIT => bad("Hostnames must be less than 256 characters"),
-        Check::HostName
-            if !text.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.')) =>
-        {
-            bad("Hostnames may only contain alphanumeric characters, hyphens or dots")
-        }
+        Check::HostName if text.len() > names::LONGEST => bad("Hostnames must be less than 256 characters"),
+        Check::HostName if !names::is_hostname(text) => bad(NO_HOST_NAME),
         Check::Ipv4 if !text.is_empty() && !is_address::<std::net::Ipv4Addr>(text) => {
             bad("Invalid IPv4 address")
         }

@@ -73,8 +73,11 @@ fn set_and_get_answer_as_redis_does(program: &Program) {
         "Ag",
         "normal 1mb 1 1",
     ];
-    // These change or depend on the machine or the connection, or 7.0 differs from 7.2 or knows fewer values.
-    const SKIPPED: [&str; 17] = [
+    // These change or depend on the machine or the connection, or 7.0 differs from 7.2 or knows fewer values. The first two refuse what
+    // would break nodes.conf, as in Redis 8.
+    const SKIPPED: [&str; 19] = [
+        "cluster-announce-ip",
+        "cluster-announce-human-nodename",
         "bind",
         "port",
         "maxclients",

@@ -1,6 +1,7 @@
 //! Small languages of Redis that commands, configuration files and ACL rules share: glob patterns, lines of quoted
-//! arguments, and files of such lines.
+//! arguments, files of such lines, and the names of nodes.
 
 pub mod arguments;
 pub mod glob;
 pub mod lines;
+pub mod names;

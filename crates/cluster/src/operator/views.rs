@@ -448,7 +448,8 @@ impl Cluster {
         put(format_args!("{} {ip}:{}@{}", node.id, port, node.bus_port));
         if reader == Reader::File {
             put(format_args!(",{},tls-port={}", node.hostname, node.tls_port));
-            if !node.human_nodename.is_empty() {
+            // Version 0.9 reads no other name, and each heartbeat tells it again.
+            if !node.human_nodename.is_empty() && node.human_nodename.is_ascii() {
                 put(format_args!(",nodename={}", node.human_nodename));
             }
             put(format_args!(",shard-id={}", node.shard));

@@ -122,9 +122,8 @@ impl Cluster {
             histories: Histories::default(),
         };
         let mut lines = Vec::new();
-        for (index, line) in file.split(|&byte| byte == b'\n').enumerate() {
+        for (index, line) in without_invalid_names(&String::from_utf8_lossy(file)).split('\n').enumerate() {
             let number = index + 1;
-            let line = String::from_utf8_lossy(line);
             let fields: Vec<&str> = line.split_ascii_whitespace().collect();
             match fields.first() {
                 None => {}
@@ -256,6 +255,21 @@ impl Cluster {
         out.push('\n');
         out.into_bytes()
     }
+}
+
+/// Returns a file without the human names that we would not take from a node. Redis 7.2, Valkey and version 0.9 write such a name as it
+/// is, even with blanks, commas or line breaks. A name has no `@`, and each node's line has one in front of it.
+fn without_invalid_names(file: &str) -> String {
+    let mut pieces = file.split(",nodename=");
+    let mut text = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let name = piece.find(",shard-id=").map(|end| &piece[..end]).filter(|name| !name.contains('@'));
+        match name.filter(|name| !text::is_nodename(name.as_bytes())) {
+            Some(name) => text.push_str(&piece[name.len()..]),
+            None => text.extend([",nodename=", piece]),
+        }
+    }
+    text
 }
 
 fn at(line: usize) -> impl Fn(LoadProblem) -> LoadError {

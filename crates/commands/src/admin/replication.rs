@@ -86,7 +86,11 @@ fn replconf(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
             b"ip-address" if value.len() > ADDRESS => {
                 return Err(CommandError::replica_address_too_long(value.len()))
             }
-            b"ip-address" => facts.address = Some(String::from_utf8_lossy(value).into_owned()),
+            b"ip-address" => {
+                // The address is a column of INFO.
+                let is_separator = |letter: char| letter.is_control() || ",=".contains(letter);
+                facts.address = Some(String::from_utf8_lossy(value).replace(is_separator, "_"));
+            }
             // Unknown capabilities are ignored, because nothing here depends on them.
             b"capa" => match value.to_ascii_lowercase().as_slice() {
                 b"eof" => facts.eof = true,
@@ -439,6 +443,8 @@ mod tests {
         let facts = node.session.replica.clone().expect("facts");
         assert_eq!((facts.port, facts.address.as_deref()), (6380, Some("10.0.0.7")));
         assert!(facts.eof && !facts.psync2 && facts.rdb_version == 12);
+        node.run("REPLCONF ip-address a,port=1");
+        assert_eq!(node.session.replica.clone().expect("facts").address.as_deref(), Some("a_port_1"));
         let long = node.run(&format!("REPLCONF ip-address {}", "x".repeat(256)));
         assert_eq!(long, "-ERR REPLCONF ip-address provided by replica instance is too long: 256 bytes");
         node.run("REPLCONF capa x rdb-filter-only functions");

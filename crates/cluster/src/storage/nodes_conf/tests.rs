@@ -218,3 +218,23 @@ vars currentEpoch 1 lastVoteEpoch 0";
     }
     assert!(load(&format!("{nodes} promised {founder},0,spare\n")).is_err());
 }
+
+#[test]
+fn a_name_with_separators_is_neither_written_nor_an_obstacle_to_loading() {
+    let id = "1".repeat(40);
+    let file = |name: &str| {
+        let rest = "myself,master - 0 0 8 connected 0-16383\nvars currentEpoch 12 lastVoteEpoch 11\n";
+        format!("{id} 127.0.0.1:7000@17000,,tls-port=0{name},shard-id={id} {rest}")
+    };
+    for name in ["rack 7", "a,b", "a=b", "a\nb", "a\r\n", "Zürich"] {
+        let announced = Some(name.to_owned());
+        let settings = Settings {
+            client_port: 7000,
+            announce_hostname: announced.clone(),
+            announce_human_nodename: announced,
+            ..Settings::default()
+        };
+        let cluster = Cluster::load(file(&format!(",nodename={name}")).as_bytes(), settings, 1, NOW).unwrap();
+        assert_eq!(written(&cluster), file(""), "{name:?}");
+    }
+}
