@@ -16,9 +16,30 @@ pub fn populate(start: *mut u8, length: usize) -> io::Result<()> {
     advise(start, length, Advice::Populate)
 }
 
-/// Asks for huge pages behind a mapping. The kernel may refuse.
-pub fn advise_hugepage(start: *mut u8, length: usize) -> io::Result<()> {
-    advise(start, length, Advice::HugePages)
+/// Whether the memory of the allocators is kept out of transparent huge pages.
+static HAS_SMALL_PAGES: AtomicBool = AtomicBool::new(false);
+
+/// From now on, the memory of the allocators stays in small pages. Where transparent huge pages are `always`, the kernel would
+/// otherwise fill each 2 MB with one page in use, and so bring back what was given back.
+///
+/// `PR_SET_THP_DISABLE` would also take the huge pages that the keyspace asks for, on kernels below 6.18.
+pub fn keep_pages_small() {
+    HAS_SMALL_PAGES.store(true, Ordering::Relaxed);
+    mark_arenas();
+}
+
+/// Follows [`keep_pages_small`] in the mappings of mimalloc, which adds one for each gigabyte or more.
+fn mark_arenas() {
+    purging::arenas().for_each(|(start, length)| mark_small(start, length));
+}
+
+/// Follows [`keep_pages_small`] in the pages that have these bytes.
+fn mark_small(start: *mut u8, length: usize) {
+    if HAS_SMALL_PAGES.load(Ordering::Relaxed) {
+        let before = start.addr() % rustix::param::page_size();
+        // A kernel without huge pages refuses the advice.
+        let _ = advise(start.wrapping_sub(before), before + length, Advice::SmallPages);
+    }
 }
 
 /// The process's allocator: mimalloc, but the kernel's own pages for what is large.
@@ -103,6 +124,7 @@ pub fn give_back_aside() -> io::Result<()> {
     let run = || loop {
         std::thread::sleep(GIVE_BACK_ASKED);
         std::thread::park_timeout(GIVE_BACK - GIVE_BACK_ASKED);
+        mark_arenas();
         purging::collect();
         if IS_ASKED.swap(false, Ordering::Relaxed) {
             purging::trim();
@@ -146,6 +168,10 @@ mod purging {
         #[cfg(test)]
         fn mi_option_get(option: c_int) -> c_long;
         fn mi_collect(force: bool);
+        fn _mi_subproc_main() -> *mut c_void;
+        fn mi_arenas_get_count(process: *mut c_void) -> usize;
+        fn mi_arena_from_index(process: *mut c_void, index: usize) -> *mut c_void;
+        fn mi_arena_area(arena: *mut c_void, size: *mut usize) -> *mut c_void;
         fn _mi_thread_id() -> usize;
         fn _mi_safe_ptr_page(block: *const c_void) -> *const Page;
         fn mi_unsafe_heap_page_is_under_utilized(
@@ -163,6 +189,19 @@ mod purging {
     pub(super) fn delay(ms: u32) {
         // SAFETY: it writes one word, which other threads only read.
         unsafe { mi_option_set(PURGE_DELAY, ms.into()) }
+    }
+
+    /// Returns the start and the length of each mapping from which mimalloc takes its pages.
+    pub(super) fn arenas() -> impl Iterator<Item = (*mut u8, usize)> {
+        // SAFETY: the functions only read. mimalloc removes no arena while the process runs, and the area of one that is not
+        // complete yet is null.
+        let area = |index| unsafe {
+            let mut length = 0;
+            let start = mi_arena_area(mi_arena_from_index(_mi_subproc_main(), index), &raw mut length);
+            (!start.is_null()).then_some((start.cast(), length))
+        };
+        // SAFETY: as above.
+        (0..unsafe { mi_arenas_get_count(_mi_subproc_main()) }).filter_map(area)
     }
 
     /// Gives all free pages back.
@@ -252,7 +291,7 @@ mod purging {
 
 #[allow(unsafe_code)]
 mod allocator {
-    use super::{Allocator, LARGE};
+    use super::{mark_small, Allocator, LARGE};
     use mimalloc::MiMalloc;
     use std::alloc::{GlobalAlloc, Layout, System};
 
@@ -266,6 +305,18 @@ mod allocator {
         size < before && unsafe { mi_good_size(size) < mi_good_size(before) }
     }
 
+    /// Returns the block after [`mark_small`]. All of it is marked, because a mapping with two kinds of pages cannot be remapped.
+    ///
+    /// # Safety
+    /// The block is null, or the caller has it from the system's allocator.
+    unsafe fn marked(block: *mut u8) -> *mut u8 {
+        if !block.is_null() {
+            // SAFETY: the caller's promise.
+            mark_small(block, unsafe { libc::malloc_usable_size(block.cast()) });
+        }
+        block
+    }
+
     // SAFETY: both allocators keep the contract; which of them has a block is told by its size alone, and
     // where a new size changes the side, `realloc` moves the bytes.
     unsafe impl GlobalAlloc for Allocator {
@@ -273,7 +324,7 @@ mod allocator {
             // SAFETY: the caller's promise is handed on.
             unsafe {
                 match layout.size() >= LARGE {
-                    true => System.alloc(layout),
+                    true => marked(System.alloc(layout)),
                     false => MiMalloc.alloc(layout),
                 }
             }
@@ -283,7 +334,7 @@ mod allocator {
             // SAFETY: as in `alloc`.
             unsafe {
                 match layout.size() >= LARGE {
-                    true => System.alloc_zeroed(layout),
+                    true => marked(System.alloc_zeroed(layout)),
                     false => MiMalloc.alloc_zeroed(layout),
                 }
             }
@@ -303,7 +354,7 @@ mod allocator {
             // SAFETY: the caller's promise is handed on; the two sizes are both valid for the copy.
             unsafe {
                 match (layout.size() >= LARGE, size >= LARGE) {
-                    (true, true) => System.realloc(block, layout, size),
+                    (true, true) => marked(System.realloc(block, layout, size)),
                     (false, false) if !is_smaller_class(size, layout.size()) => {
                         MiMalloc.realloc(block, layout, size)
                     }

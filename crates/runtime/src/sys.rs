@@ -74,13 +74,13 @@ unsafe extern "C" {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Advice {
     Populate,
-    HugePages,
+    SmallPages,
 }
 
 pub(crate) fn advise(start: *mut u8, length: usize, advice: Advice) -> io::Result<()> {
     let advice = match advice {
         Advice::Populate => mm::Advice::LinuxPopulateWrite,
-        Advice::HugePages => mm::Advice::LinuxHugepage,
+        Advice::SmallPages => mm::Advice::LinuxNoHugepage,
     };
     // SAFETY: neither advice changes the contents of memory; a range that is not mapped is an error.
     Ok(unsafe { mm::madvise(start.cast(), length, advice) }?)

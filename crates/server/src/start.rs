@@ -71,6 +71,9 @@ fn run(
     mut notes: Vec<String>,
     supervisor: Supervisor,
 ) -> Result<(), Box<dyn Error>> {
+    if config.disables_thp() {
+        runtime::memory::keep_pages_small();
+    }
     let processors = Processors::find()?;
     let cores = how_many_cores(&config, &processors);
     let io = doctor_report::check_at_start(config.io_engine(), cores)?;

@@ -1,5 +1,5 @@
-//! A node on a kernel with pages of 16 or 64 KiB, as arm64 has them. A preloaded library reports that size, and gives
-//! `madvise` the rules of such a kernel.
+//! Transparent huge pages, and a node on a kernel with pages of 16 or 64 KiB, as arm64 has them. A preloaded library reports that
+//! size, and gives `madvise` the rules of such a kernel.
 
 use ringslot_tests::preload;
 use ringslot_tests::server::{Server, Setup, TempDir};
@@ -65,4 +65,44 @@ fn huge_pages_of_half_a_gigabyte_are_not_asked_for() {
     let mappings = fs::read_to_string(format!("/proc/{}/smaps", server.pid())).expect("our own child");
     let flags = mappings.lines().filter_map(|line| line.strip_prefix("VmFlags:"));
     assert!(flags.flat_map(str::split_whitespace).all(|flag| flag != "hg"));
+}
+
+/// Returns how many resident MB lie in mappings that refuse huge pages, that ask for them, and that leave it to the kernel.
+fn resident_by_advice(server: &Server) -> [u64; 3] {
+    let mappings = fs::read_to_string(format!("/proc/{}/smaps", server.pid())).expect("our own child");
+    let (mut sums, mut kib) = ([0; 3], 0);
+    for line in mappings.lines() {
+        match &line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["Anonymous:", number, _] => kib = number.parse().expect("a number"),
+            ["VmFlags:", flags @ ..] => {
+                sums[["nh", "hg"].iter().position(|it| flags.contains(it)).unwrap_or(2)] += kib
+            }
+            _ => {}
+        }
+    }
+    sums.map(|kib: u64| kib >> 10)
+}
+
+/// Where huge pages are `always`, the kernel fills the gaps in each mapping that leaves it to the kernel.
+#[test]
+fn only_the_keyspace_has_huge_pages_unless_disable_thp_is_off() {
+    for disables in ["yes", "no"] {
+        let server = Setup::subject(1).with("disable-thp", disables).start();
+        let mut client = server.client();
+        // About 60 MB each for mimalloc and for the system's allocator, and keys for the chunks of the keyspace.
+        for (count, bytes) in [(2000, 30_000), (20, 3_000_000)] {
+            let value = "x".repeat(bytes);
+            for key in 0..count {
+                client.call(&["SET", &format!("{bytes}:{key}"), &value]).ok();
+            }
+        }
+        for batch in 0..100 {
+            client.call(&["DEBUG", "POPULATE", "1000", &format!("batch{batch}"), "300"]).ok();
+        }
+        let [small, huge, any] = resident_by_advice(&server);
+        assert!(
+            huge > 0 && if disables == "yes" { any < 40 } else { any > 100 },
+            "{disables}: {small} {huge} {any}"
+        );
+    }
 }

@@ -259,6 +259,18 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
     (about.f_blocks > 0).then(|| about.f_bavail.saturating_mul(about.f_frsize))
 }
 
+/// Returns the latest time at which a file may have got its contents or its name, in unix milliseconds. Unlike [`modified_ms`],
+/// this is new after `cp -p` or `mv`.
+pub fn changed_ms(path: &Path) -> Option<u64> {
+    /// The kernel's clock for files is up to one tick behind.
+    const TICK_MS: i64 = 10;
+    let real = || {
+        let about = fs::metadata(path).ok()?;
+        (about.ctime() * 1000 + about.ctime_nsec() / 1_000_000 + TICK_MS).try_into().ok()
+    };
+    simulate(|disk| disk.modified_ms(path)).unwrap_or_else(real)
+}
+
 /// Returns when a file was last written, in unix milliseconds.
 pub fn modified_ms(path: &Path) -> Option<u64> {
     let real = || {

@@ -34,7 +34,7 @@ pub use data_file::{
 pub use executor::{
     spawn_executor, Around, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf,
 };
-pub use file_system::{free_bytes, is_same_file, modified_ms, remove_directory, unless_missing};
+pub use file_system::{changed_ms, free_bytes, is_same_file, modified_ms, remove_directory, unless_missing};
 pub use files::{lock_file, read_file, replace_file, replace_secret_file, Durability, FileLock, SYNCED};
 pub use names::{look_up, resolve};
 pub use outlet::Outlet;
