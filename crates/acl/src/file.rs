@@ -57,7 +57,7 @@ pub fn write_file(users: &Users) -> Vec<u8> {
 }
 
 /// Returns the line of a user, with its end.
-pub(crate) fn line_of(user: &User) -> Vec<u8> {
+fn line_of(user: &User) -> Vec<u8> {
     [&b"user "[..], &user.name()[..], &b" "[..], &user.stored_rules().join(&b' ')[..], &b"\n"[..]].concat()
 }
 

@@ -7,7 +7,6 @@
 //!    removed, `off`, or a deletion. Another node's file cannot know of them.
 //! 3. In all else the file holds, as in Redis. Each user whose passwords change has a line in the log.
 
-use crate::file::line_of;
 use crate::{Problem, User, Users, DEFAULT};
 
 /// The users of an ACL file.
@@ -25,26 +24,6 @@ impl Filed {
     /// Returns the user of this name, if the file has a line for it.
     pub fn find(&self, name: &[u8]) -> Option<&User> {
         self.users.find(name).filter(|_| name != DEFAULT || self.has_default).map(|(_, user)| user)
-    }
-
-    /// Returns the lines of the file, as ACL SAVE would write them.
-    pub fn text(&self) -> Vec<u8> {
-        self.users.iter().filter(|user| self.find(user.name()).is_some()).flat_map(line_of).collect()
-    }
-
-    /// Puts back what the file said `earlier` of this user, so that ACL LOAD finds what has been edited since. An unknown line
-    /// counts as edited, unless it is in force.
-    pub fn go_back(&mut self, name: &[u8], earlier: &Filed, in_force: &Users) {
-        let known = earlier.find(name).or_else(|| Some(in_force.find(name)?.1));
-        if self.find(name).map(line_of) == known.map(line_of) {
-            return;
-        }
-        let is_back = earlier.find(name).is_some_and(|user| self.users.put(user.clone()).is_ok());
-        if name == DEFAULT {
-            self.has_default = is_back;
-        } else if !is_back {
-            self.users.remove(name);
-        }
     }
 
     /// Returns the users after ACL LOAD of this file, and warnings for the log. `before` is what the file said earlier.

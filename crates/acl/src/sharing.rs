@@ -2,12 +2,15 @@
 //!
 //! 1. A node that cannot read the rules of a user turns that user off, and passes the entry on as it is.
 //! 2. A change takes no password of which its node did not know (`guard.rs`).
+//! 3. An edit of a node's configuration is a change, too (`edits.rs`).
 //!
 //! Not here: which change wins, and how it reaches the other nodes (`ledger`).
 
+mod edits;
 mod entries;
 mod guard;
 
+pub use edits::{Conflict, Edits};
 pub use entries::{Change, USER};
 pub use ledger::{Book, Damaged, Entry, Ledger, Message};
 
@@ -33,6 +36,11 @@ impl<N: Clone + Ord> Sharing<N> {
     /// Returns the ledger.
     pub fn ledger(&self) -> &Ledger {
         self.exchange.ledger()
+    }
+
+    /// Returns whether other nodes have been heard, and all of them last had this ledger.
+    pub fn is_agreed(&self) -> bool {
+        self.exchange.is_agreed()
     }
 
     /// A second has passed.

@@ -4,7 +4,7 @@ use crate::sharing::{self, Book, Change, Damaged, Ledger, Message, Sharing};
 use crate::{read_file, write_file, Catalog, Context, Entry, Problem, User, UserId, Users};
 use std::sync::{Arc, LazyLock};
 
-fn context() -> Context<'static> {
+pub(crate) fn context() -> Context<'static> {
     static CATALOG: LazyLock<Catalog> = LazyLock::new(|| {
         let entries = [("get", 1, 0), ("config", 0, 1), ("config|get", 1, 0), ("select", 0, 0)];
         let entries = entries.map(|(name, categories, subcommands)| Entry { name, categories, subcommands });
@@ -13,7 +13,7 @@ fn context() -> Context<'static> {
     Context { catalog: &CATALOG, all_channels: false, keeps_unknown_names: false }
 }
 
-fn user(name: &str, rules: &[&str]) -> User {
+pub(crate) fn user(name: &str, rules: &[&str]) -> User {
     User::new(name.as_bytes(), context()).expect("a name").with_rules(rules, context()).expect("valid rules")
 }
 

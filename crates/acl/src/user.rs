@@ -82,6 +82,11 @@ impl User {
         }
     }
 
+    /// Returns this user with the passwords of another one, and on or off as that one is.
+    pub(crate) fn with_login_of(&self, other: &User) -> User {
+        User { is_on: other.is_on, ..self.with_passwords_of(other) }
+    }
+
     pub(crate) fn turned_off(self) -> User {
         User { is_on: false, ..self }
     }

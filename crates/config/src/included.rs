@@ -1,8 +1,8 @@
-//! The included files as the node has read them, so that CONFIG REWRITE can tell what the next start will make of its text.
+//! The included files and the command line as the node has read them, so that CONFIG REWRITE can tell what the next start will make of its text.
 //!
 //! CONFIG REWRITE changes no included file. It copies no user and no secret from one, because the copy would outlast an edit.
 
-use crate::{Config, Id, LoadError, Loader, Sources};
+use crate::{arguments, lines, Config, Id, LoadError, Loader, Sources};
 use acl::Catalog;
 use std::collections::BTreeMap;
 
@@ -10,11 +10,56 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Included {
     texts: BTreeMap<Vec<u8>, Vec<u8>>,
-    catalog: Option<&'static Catalog>,
+    pub catalog: Option<&'static Catalog>,
     /// The directives to which [`Sources::defaults`] gives another value. A file has to name them even with their usual default.
     pub other_defaults: Vec<Id>,
     /// The directives that the command line has set, with their arguments.
     pub options: BTreeMap<Id, Vec<Vec<u8>>>,
+    /// The directives that the other lines have set, each with its value as the only word.
+    pub lines: BTreeMap<Id, Vec<Vec<u8>>>,
+    /// What was read behind the configuration file.
+    pub tail: Tail,
+    /// When the last of the files was changed, in unix milliseconds.
+    pub changed_ms: Option<u64>,
+}
+
+/// Standard input, and the options as lines.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tail {
+    pub stdin: Option<Vec<u8>>,
+    pub options: Vec<u8>,
+}
+
+impl Config {
+    /// Returns the directives that the command line has set, with their arguments.
+    pub fn options(&self) -> impl Iterator<Item = (Id, &[Vec<u8>])> {
+        self.included.options.iter().map(|(id, words)| (*id, &words[..]))
+    }
+
+    /// Returns the directives that files and standard input have set, each with the value that they give it.
+    pub fn lines(&self) -> impl Iterator<Item = (Id, &[Vec<u8>])> {
+        self.included.lines.iter().map(|(id, words)| (*id, &words[..]))
+    }
+
+    /// Returns when the files were last changed, in unix milliseconds, or 0 without files. Standard input has no such time.
+    pub fn files_changed_ms(&self) -> Option<u64> {
+        self.included.changed_ms.filter(|_| self.included.tail.stdin.is_none())
+    }
+
+    /// Returns whether the command line has a user or `requirepass`.
+    pub fn has_users_in_options(&self) -> bool {
+        let is_user =
+            |words: Vec<Vec<u8>>| words.first().is_some_and(|name| name.eq_ignore_ascii_case(b"user"));
+        self.included.options.contains_key(&Id::Requirepass)
+            || lines::split(&self.included.tail.options).filter_map(arguments::split).any(is_user)
+    }
+
+    /// Returns the configuration of a start with the same command line and included files, if the configuration file has this text.
+    pub fn at_next_start(&self, text: &[u8]) -> Result<Config, LoadError> {
+        let mut loader = Loader::default();
+        loader.load_with_tail(text.to_vec(), self.included.tail.clone(), &mut &*self.included)?;
+        loader.finish().map(|(config, _)| config)
+    }
 }
 
 impl PartialEq for Included {
@@ -24,10 +69,9 @@ impl PartialEq for Included {
 }
 
 impl Included {
-    pub fn add(&mut self, name: &[u8], text: &[u8], catalog: &'static Catalog) {
+    pub fn add(&mut self, name: &[u8], text: &[u8]) {
         if !text.is_empty() {
             self.texts.insert(name.to_vec(), text.to_vec());
-            self.catalog = Some(catalog);
         }
     }
 

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use acl::{Catalog, User};
 
+use crate::included::Tail;
 use crate::rewrite::SIGNATURE;
 use crate::secrets::without_secrets;
 use crate::{arguments, lines, modules, BadValue, Config, Id, Value};
@@ -47,6 +48,10 @@ pub trait Sources {
     fn read_file(&mut self, name: &[u8]) -> Result<Vec<u8>, String>;
     /// Returns all of standard input.
     fn read_stdin(&mut self) -> Result<Vec<u8>, String>;
+    /// Returns when the last of the files that were read has been changed, in unix milliseconds, if that is known.
+    fn changed_ms(&self) -> Option<u64> {
+        None
+    }
     /// Returns lines that are read before all others.
     fn defaults(&self) -> Vec<u8> {
         Vec::new()
@@ -125,31 +130,13 @@ pub fn from_command_line<A: AsRef<[u8]>>(args: &[A], sources: &mut dyn Sources) 
     let config_file = args.first().copied().filter(|name| !name.starts_with(b"-"));
     let (options, wants_stdin) = options_text(&args, config_file.is_some());
 
-    let mut text = match config_file {
+    let text = match config_file {
         Some(name) => read(sources.read_file(name), name)?,
         None => Vec::new(),
     };
-    let mut loader =
-        Loader { lines_of_file: Some(lines::split(&text).count()), ..Loader::with_defaults(sources)? };
-    if wants_stdin {
-        if text.last().is_some_and(|byte| *byte != b'\n') {
-            text.push(b'\n');
-        }
-        text.extend(read(sources.read_stdin(), b"-")?);
-    }
-    text.push(b'\n');
-    for words in lines::split(&options).filter_map(arguments::split) {
-        if let Some(id) = words.first().and_then(|name| Id::find(name)) {
-            Arc::make_mut(&mut loader.config.included)
-                .options
-                .entry(id)
-                .or_default()
-                .extend_from_slice(&words[1..]);
-        }
-    }
-    text.extend(options);
-
-    loader.load(&text, sources)?;
+    let mut loader = Loader::with_defaults(sources)?;
+    let stdin = wants_stdin.then(|| read(sources.read_stdin(), b"-")).transpose()?;
+    loader.load_with_tail(text, Tail { stdin, options }, sources)?;
     let overridden_dir = loader.overridden_dir.take();
     let (config, notes) = loader.finish()?;
     Ok(Launch { config, config_file: config_file.map(<[u8]>::to_vec), overridden_dir, notes })
@@ -204,6 +191,8 @@ pub struct Loader {
     users: Vec<UserLine>,
     /// How many lines of the outermost text are those of the file, if not all.
     lines_of_file: Option<usize>,
+    /// How many of its lines come before the options, if not all.
+    lines_before_options: Option<usize>,
     /// What `dir` was when the first option set it.
     overridden_dir: Option<Vec<u8>>,
     notes: Vec<String>,
@@ -244,13 +233,44 @@ impl Loader {
         if !loader.users.is_empty() || others.iter().any(|id| id.directive().sensitive) {
             return Err(in_defaults(None, "Users and secrets belong in the configuration file"));
         }
-        Arc::make_mut(&mut loader.config.included).other_defaults = others;
+        let included = Arc::make_mut(&mut loader.config.included);
+        included.other_defaults = others;
+        included.lines.clear();
         Ok(Loader { seen_save: false, ..loader })
+    }
+
+    /// Reads the text of a configuration file, and what follows it.
+    pub(crate) fn load_with_tail(
+        &mut self,
+        mut text: Vec<u8>,
+        tail: Tail,
+        sources: &mut dyn Sources,
+    ) -> Result<(), LoadError> {
+        self.lines_of_file = Some(lines::split(&text).count());
+        if let Some(stdin) = &tail.stdin {
+            if text.last().is_some_and(|byte| *byte != b'\n') {
+                text.push(b'\n');
+            }
+            text.extend(stdin);
+        }
+        text.push(b'\n');
+        text.extend(&tail.options);
+        self.lines_before_options = Some(lines::split(&text).count() - lines::split(&tail.options).count());
+        self.load(&text, sources)?;
+        let included = Arc::make_mut(&mut self.config.included);
+        for words in lines::split(&tail.options).filter_map(arguments::split) {
+            if let Some(id) = words.first().and_then(|name| Id::find(name)) {
+                included.options.entry(id).or_default().extend_from_slice(&words[1..]);
+            }
+        }
+        (included.tail, included.changed_ms) = (tail, sources.changed_ms());
+        Ok(())
     }
 
     /// Reads the lines of a text.
     pub fn load(&mut self, text: &[u8], sources: &mut dyn Sources) -> Result<(), LoadError> {
         let (mut is_generated, mut written_secrets) = (false, HashSet::new());
+        Arc::make_mut(&mut self.config.included).catalog = Some(sources.catalog());
         for (i, line) in lines::split(text).enumerate() {
             let line = trim(line);
             let is_in_file = self.depth > 0 || self.lines_of_file.is_none_or(|count| i < count);
@@ -269,7 +289,7 @@ impl Loader {
                     return Err(at_this_line("Files include each other too deeply".to_string()));
                 }
                 let included = read(sources.read_file(&args[0]), &args[0])?;
-                Arc::make_mut(&mut self.config.included).add(&args[0], &included, sources.catalog());
+                Arc::make_mut(&mut self.config.included).add(&args[0], &included);
                 self.depth += 1;
                 self.load(&included, sources)?;
                 self.depth -= 1;
@@ -294,6 +314,11 @@ impl Loader {
                 let secret = Id::find(name).filter(|id| id.directive().sensitive);
                 let earlier = secret.and_then(|id| self.config.text(id)).map(<[u8]>::to_vec);
                 self.apply(name, args).map_err(|BadValue(why)| at_this_line(why.into_owned()))?;
+                let is_option = self.depth == 0 && self.lines_before_options.is_some_and(|count| i >= count);
+                if let Some(id) = Id::find(name).filter(|_| !is_option) {
+                    let value = self.config.text_to_set(id);
+                    Arc::make_mut(&mut self.config.included).lines.insert(id, vec![value]);
+                }
                 let Some(id) = secret else { continue };
                 if earlier.is_some_and(|earlier| self.config.text(id) != Some(&earlier)) {
                     if is_generated && written_secrets.contains(&id) {

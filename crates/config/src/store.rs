@@ -142,11 +142,6 @@ impl Config {
         }
     }
 
-    /// Returns the directives that the command line has set, with their arguments.
-    pub fn options(&self) -> impl Iterator<Item = (Id, &[Vec<u8>])> {
-        self.included.options.iter().map(|(id, words)| (*id, &words[..]))
-    }
-
     /// Returns the text with which CONFIG SET gives another node the same value.
     pub fn text_to_set(&self, id: Id) -> Vec<u8> {
         self.requested(id).show(id.directive())

@@ -11,11 +11,13 @@
 //! Not here: what an entry means; the bus, which must be authenticated and encrypted for all but indexes; files.
 
 mod exchange;
+mod record;
 #[cfg(test)]
 mod tests;
 mod text;
 
 pub use exchange::{Exchange, Message};
+pub use record::{Lines, Record};
 pub use text::{Book, Contents, Damaged};
 
 use sha2::{Digest, Sha256};

@@ -154,7 +154,7 @@ fn node(args: &[OsString]) -> Result<ExitCode, Box<dyn Error>> {
     if let Err(error) = runtime::thread::hide_arguments(&config::secret_arguments(&args), args.len()) {
         eprintln!("Warning: the secrets on the command line stay visible to other processes: {error}");
     }
-    let mut launch: Launch = config::from_command_line(&args, &mut Machine)?;
+    let mut launch: Launch = config::from_command_line(&args, &mut Machine::default())?;
     if args.is_empty() {
         launch.notes.push(
             "Warning: no config file specified, using the default config. In order to specify a config file \
@@ -226,7 +226,7 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
         OwnCommand::Mirror(options) => mirror::run(&options),
         OwnCommand::Export(options) => export::run(&options),
         OwnCommand::Check(options) => match options.configuration() {
-            Some(file) => Ok(config_check::run(file, &mut Machine)),
+            Some(file) => Ok(config_check::run(file, &mut Machine::default())),
             None => check::run(&options),
         },
         OwnCommand::Rebalance(options) => rebalance::rebalance(&options),
@@ -236,11 +236,27 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
 }
 
 /// The files and the standard input of this machine.
-struct Machine;
+#[derive(Default)]
+struct Machine {
+    /// When the last of the files that were read has been changed.
+    changed_ms: u64,
+}
+
+impl Machine {
+    fn read(&mut self, file: &Path) -> Result<Vec<u8>, String> {
+        let text = std::fs::read(file).map_err(|error| reason(&error))?;
+        self.changed_ms = self.changed_ms.max(runtime::control::changed_ms(file).unwrap_or(u64::MAX));
+        Ok(text)
+    }
+}
 
 impl Sources for Machine {
     fn catalog(&self) -> &'static acl::Catalog {
         commands::acl_catalog()
+    }
+
+    fn changed_ms(&self) -> Option<u64> {
+        Some(self.changed_ms)
     }
 
     fn defaults(&self) -> Vec<u8> {
@@ -250,13 +266,11 @@ impl Sources for Machine {
     fn read_file(&mut self, name: &[u8]) -> Result<Vec<u8>, String> {
         let name = Path::new(OsStr::from_bytes(name));
         if !is_pattern(name.as_os_str()) {
-            return std::fs::read(name).map_err(|error| reason(&error));
+            return self.read(name);
         }
         let mut text = Vec::new();
         for file in matching_files(name) {
-            text.extend(
-                std::fs::read(&file).map_err(|error| format!("{}: {}", file.display(), reason(&error)))?,
-            );
+            text.extend(self.read(&file).map_err(|why| format!("{}: {why}", file.display()))?);
             // Otherwise the first line of the next file would join a last line that has no line feed.
             text.push(b'\n');
         }
@@ -360,7 +374,7 @@ mod tests {
         }
         let read = |pattern: &str| {
             let pattern = directory.join(pattern);
-            Machine
+            Machine::default()
                 .read_file(pattern.as_os_str().as_bytes())
                 .map(|text| String::from_utf8(text).expect("text"))
         };

@@ -42,7 +42,7 @@ fn load(file: &Path, sources: &mut dyn Sources) -> Result<Vec<String>, Box<dyn E
     std::env::set_current_dir(dir).map_err(|error| format!("Can't chdir to '{}': {error}", dir.display()))?;
     check_addresses(&config)?;
     check_directories(&config)?;
-    if config.aclfile().is_some() {
+    if config.aclfile().is_some() || config.acl_cluster() {
         config = load_users_at_start(&config)?.0;
     }
     if encryption::is_wanted(&config) {

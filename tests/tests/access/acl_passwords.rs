@@ -159,18 +159,90 @@ fn acl_load_after_a_restart_takes_only_the_lines_that_were_edited() {
 }
 
 #[test]
-fn a_node_that_lacks_its_copy_of_the_acl_file_keeps_later_revocations() {
+fn a_node_that_lacks_the_record_of_its_lines_keeps_later_revocations() {
     let file = File::with("user app on >old\n");
     let server = node().with("aclfile", file.name()).start();
     nodes::own_all_slots(&server);
     server.client().call(&["ACL", "SETUSER", "app"]).ok();
     let server = server.crash();
-    fs::remove_file(server.dir().join("nodes.conf.aclfile")).expect("it is there");
+    fs::remove_file(server.dir().join("nodes.conf.userlines")).expect("it is there");
     file.touch();
     let server = server.start_again();
     say(&mut server.client(), "ACL SETUSER app resetpass >pw").ok();
     say(&mut server.client(), "ACL LOAD").ok();
     assert!(has_new_password(&server, "app"));
+}
+
+#[test]
+fn an_edited_password_of_a_shared_user_reaches_all_nodes_with_the_first_restart() {
+    for (directive, user, line) in [
+        ("include", "app", "user app on >old ~shop:* +@all\n"),
+        ("aclfile", "app", "user app on >old ~shop:* +@all\n"),
+        ("include", "default", "requirepass old\n"),
+    ] {
+        let files = [(); 2].map(|()| File::with(line));
+        let [a, b] = files.each_ref().map(|file| node().with(directive, file.name()).start());
+        let ask = |server: &Server, password: &str, line: &str| {
+            let mut client = server.client();
+            client.call(&["AUTH", user, password]).ok();
+            say(&mut client, line)
+        };
+        ask(&a, "old", "CLUSTER ADDSLOTSRANGE 0 16383").ok();
+        ask(&a, "old", &format!("CLUSTER MEET 127.0.0.1 {}", b.port())).ok();
+        // The command comes after the edit, and is about another part of the user.
+        files[0].write(&line.replace("old", "pw"));
+        ask(&a, "old", &format!("ACL SETUSER {user} -flushall")).ok();
+        let is_forbidden = |server: &Server, password: &str| {
+            ask(server, password, "ACL LIST").items().iter().any(|it| it.text().contains("-flushall"))
+        };
+        await_true("the command spreads", || is_forbidden(&b, "old"));
+        let a = a.stop().start_again();
+        assert!(has_new_password(&a, user), "{line}");
+        await_true("the edit spreads", || has_new_password(&b, user));
+        // This node's file is not edited yet.
+        let b = b.stop().start_again();
+        assert!(has_new_password(&b, user) && is_forbidden(&b, "pw"), "{line}");
+    }
+}
+
+#[test]
+fn a_changed_option_changes_a_shared_password() {
+    let server = node().with("requirepass", "old").start();
+    for line in ["CLUSTER ADDSLOTSRANGE 0 16383", "ACL SETUSER default"] {
+        let mut admin = server.client();
+        say(&mut admin, "AUTH old").ok();
+        say(&mut admin, line).ok();
+    }
+    assert!(has_new_password(&server.stop().with("requirepass", "pw").start_again(), "default"));
+}
+
+#[test]
+fn a_line_that_may_be_an_accident_stops_the_start() {
+    let server = node().with("user", "app on >old").in_config_file().start();
+    nodes::own_all_slots(&server);
+    let [file, record] = ["server.conf", "nodes.conf.userlines"].map(|name| server.dir().join(name));
+    let write = |text: &str| fs::write(&file, text).expect("written");
+    let first = fs::read_to_string(&file).expect("its file");
+    for line in ["ACL SETUSER app resetpass >interim", "CONFIG REWRITE", "ACL SETUSER app resetpass >pw"] {
+        say(&mut server.client(), line).ok();
+    }
+    // What CONFIG REWRITE has written is no edit.
+    write(&fs::read_to_string(&file).expect("its file"));
+    let server = server.crash().start_again();
+    assert!(has_new_password(&server, "app") && !admits(&server, "app", "interim"));
+
+    let stopped = server.stop();
+    write(&first);
+    assert!(stopped.refusal().contains("a password of the user 'app' again that the cluster has revoked"));
+    let without_line = first.replace("user app on >old\n", "");
+    write(&without_line);
+    assert!(stopped.refusal().contains("send ACL DELUSER app"));
+    // Version 0.9 has no record.
+    fs::remove_file(&record).expect("it is there");
+    write(&first);
+    assert!(stopped.refusal().contains("takes a password that the configuration does not"));
+    write(&without_line);
+    assert!(has_new_password(&stopped.start_again(), "app"));
 }
 
 #[test]

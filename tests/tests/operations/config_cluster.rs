@@ -141,6 +141,33 @@ fn only_a_changed_option_wins_against_config_set() {
 }
 
 #[test]
+fn an_edited_line_holds_on_its_node_until_the_next_config_set() {
+    let [a, b] = two_shards(&node().with("timeout", "500").with("slowlog-max-len", "5").in_config_file());
+    let names = ["timeout", "slowlog-max-len", "maxmemory-samples", "lfu-log-factor"];
+    let values = |server: &Server| names.map(|name| get(server, name));
+    say(&mut a.client(), "CONFIG SET timeout 700 slowlog-max-len 7 maxmemory-samples 7 lfu-log-factor 7")
+        .ok();
+    await_value(&[&b], "timeout", "700");
+    let file = a.dir().join("server.conf");
+    let edit = |from: &str, to: &str| {
+        fs::write(&file, fs::read_to_string(&file).expect("its file").replace(from, to)).expect("written");
+    };
+    // One line is changed, one is removed, and one is added with the default.
+    edit("timeout 500\nslowlog-max-len 5\n", "timeout 600\nmaxmemory-samples 5\n");
+    let a = a.stop().start_again();
+    a.await_log("'timeout' is '600' on this node, as the edited file says");
+    let a = a.stop().start_again();
+    assert_eq!([values(&a), values(&b)], [["600", "128", "5", "7"], ["700", "7", "7", "7"]]);
+
+    // What CONFIG REWRITE has written is no edit, also in a file that is newer than the next CONFIG SET.
+    say(&mut a.client(), "CONFIG SET timeout 800").ok();
+    say(&mut a.client(), "CONFIG REWRITE").ok();
+    say(&mut a.client(), "CONFIG SET timeout 900 lfu-log-factor 9").ok();
+    edit("timeout 800", "# A comment.\ntimeout 800");
+    assert_eq!(values(&a.crash().start_again()), ["900", "128", "5", "9"]);
+}
+
+#[test]
 fn a_tiny_limit_for_all_clients_leaves_room_for_its_correction() {
     let server = node().start();
     for value in ["10", "10%"] {

@@ -21,6 +21,15 @@ pub(super) fn provisional_stamp(now_ms: u64) -> u64 {
     (UNCHANGED - 1).saturating_sub(now_ms / 10).max(1)
 }
 
+/// Returns the latest time at which a command may have made the entry. That is 0 if its stamp does not tell.
+pub(super) fn made_ms(entry: &Entry) -> u64 {
+    match entry.stamp() {
+        0 | UNCHANGED => 0,
+        provisional @ ..UNCHANGED => (UNCHANGED - provisional) * 10,
+        stamp => stamp,
+    }
+}
+
 /// A change of users on this node.
 #[derive(Clone, Copy, Debug)]
 pub struct Change<'a> {

@@ -19,6 +19,7 @@ mod indexes;
 mod ledger_driver;
 mod lockdown;
 mod published;
+mod record_file;
 mod settings;
 mod users;
 
@@ -751,10 +752,10 @@ impl Admin {
     }
 
     /// Runs CONFIG REWRITE. Fails if the node has no configuration file, or if the file cannot be read or written.
-    async fn rewrite(&self, cx: &Ctx) -> Result<(), String> {
+    async fn rewrite(&mut self, cx: &Ctx) -> Result<(), String> {
         let file = self.config_file.clone().ok_or("the server is running without a config file")?;
         let config = self.config_to_rewrite()?;
-        let write = move || -> io::Result<()> {
+        let write = move || -> io::Result<Option<Config>> {
             let old = match std::fs::read(&file) {
                 Ok(old) => old,
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
@@ -766,9 +767,19 @@ impl Admin {
                     "CONFIG REWRITE takes a password of {what} out of the file: it is not in force"
                 );
             }
-            replace_file(&file, &new, Durability::PowerLoss)
+            replace_file(&file, &new, Durability::PowerLoss)?;
+            Ok(config.at_next_start(&new).ok())
         };
-        cx.spawn_io(write).await.map_err(|error| error.to_string())
+        // The next start must not take the new lines for edits.
+        if let Some(written) = cx.spawn_io(write).await.map_err(|error| error.to_string())? {
+            self.shared_settings.iter_mut().for_each(|shared| shared.note_rewrite(&written));
+            self.shared_users
+                .iter_mut()
+                .for_each(|shared| shared.note_rewrite(written.clone(), &self.filed_users));
+            drop(self.store_settings(cx).await);
+            self.store_users(cx).await;
+        }
+        Ok(())
     }
 
     /// Reads the limits on memory anew, of which `maxmemory` may be a percentage.

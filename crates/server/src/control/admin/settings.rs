@@ -1,7 +1,7 @@
 //! `config-cluster`: the ledger of directives and libraries, its file, and its way to the other nodes.
 //!
 //! ```text
-//!     start:           the configuration --> the stored ledger on top --> later options on top
+//!     start:           the configuration --> the stored ledger on top --> later edits and options on top
 //!     CONFIG SET:      ledger --> the other nodes, the ledger's file --> all cores --> +OK
 //!     FUNCTION LOAD:   the libraries --> ledger --> the other nodes, the ledger's file --> the reply
 //!     another node:    ledger --> all cores, or as commands on a primary (`libraries.rs`); the file within a second
@@ -9,11 +9,11 @@
 //!
 //! 1. A node that is alone shares nothing, and forgets the ledger that it has. So a node that joins never overrides a cluster.
 //! 2. A directive that this node cannot follow keeps its value here. The log says so, and it is tried again.
-//! 3. An option holds against the entries from before it was added or changed (`options.rs`), and makes no entry. So an operator can
-//!    reach one node of a cluster that a value has locked, and correct the value there.
+//! 3. An edit of a file or of an option holds against the entries from before it (`own.rs`), and makes no entry. So one node can have
+//!    another value, and an operator can reach one node of a cluster that a value has locked.
 
 mod libraries;
-mod options;
+mod own;
 
 use super::ledger_driver::LedgerDriver;
 use super::Admin;
@@ -24,7 +24,7 @@ use config::{Config, Id, SetContext};
 use ledger::{Book, Entry, Exchange, Ledger};
 use libraries::Libraries;
 use node::FromControl;
-use options::Options;
+use own::OwnDirectives;
 use resp::OwnedBatch;
 use runtime::clock::unix_ms;
 use runtime::control::Ctx;
@@ -41,7 +41,7 @@ const RETRY_S: u64 = 5;
 pub struct SharedSettings {
     exchange: Exchange<NodeId>,
     driver: LedgerDriver,
-    options: Options,
+    own: OwnDirectives,
     membership: Option<Membership>,
     /// The directives whose entries may not be in force.
     pending: BTreeSet<Id>,
@@ -58,12 +58,12 @@ fn value_of(entry: &Entry) -> &[u8] {
     entry.words().and_then(<[_]>::first).map_or(&[], Vec::as_slice)
 }
 
-/// Tells the log if the command line has another value than an entry (rule 3).
-fn note_override(config: &Config, id: Id, entry: &Entry) {
+/// Tells the log if `source` has another value than an entry (rule 3).
+fn note_override(config: &Config, id: Id, entry: &Entry, source: &str) {
     let own = config.text_to_set(id);
     if own != value_of(entry) {
         let (name, own, shared) = (id.name(), own.escape_ascii(), value_of(entry).escape_ascii());
-        tracing::warn!("'{name}' is '{own}' on this node, as the command line says. The cluster has '{shared}': CONFIG SET changes all nodes");
+        tracing::warn!("'{name}' is '{own}' on this node, as the {source} says. The cluster has '{shared}': CONFIG SET changes all nodes");
     }
 }
 
@@ -73,11 +73,11 @@ pub fn lay_over(config: &mut Config) -> Result<(), String> {
         return Ok(());
     }
     let (ledger, _) = LedgerDriver::load(config, Book::Settings)?;
-    let options = Options::load(config, &ledger);
+    let own = OwnDirectives::load(config, &ledger)?;
     for entry in ledger.entries() {
         let Some(id) = directive_of(entry) else { continue };
-        if options.hold_against(entry) {
-            note_override(config, id, entry);
+        if let Some(source) = own.holding_against(entry) {
+            note_override(config, id, entry, source);
             continue;
         }
         // The running node tries again, and tells why it fails.
@@ -101,17 +101,22 @@ impl SharedSettings {
             return Ok(None);
         }
         let (ledger, driver) = LedgerDriver::load(config, Book::Settings)?;
-        let options = Options::load(config, &ledger);
-        let in_force = ledger.entries().filter(|entry| !options.hold_against(entry));
+        let own = OwnDirectives::load(config, &ledger)?;
+        let in_force = ledger.entries().filter(|entry| own.holding_against(entry).is_none());
         Ok(Some(SharedSettings {
             pending: in_force.filter_map(|entry| directive_of(entry)).collect(),
-            options,
+            own,
             exchange: Exchange::new(ledger),
             driver,
             membership: None,
             libraries: Libraries::default(),
             seconds: 0,
         }))
+    }
+
+    /// Notes that CONFIG REWRITE has written files that give this configuration.
+    pub(super) fn note_rewrite(&mut self, written: &Config) {
+        self.own.note_rewrite(written);
     }
 
     /// Puts changes of this node into the ledger, unless it is alone (rule 1).
@@ -167,9 +172,9 @@ impl Admin {
             Err(damage) => return shared.driver.ignore(from, damage),
         };
         for entry in &changes {
-            match directive_of(entry) {
-                Some(id) if shared.options.hold_against(entry) => note_override(&self.config, id, entry),
-                id => shared.pending.extend(id),
+            match (directive_of(entry), shared.own.holding_against(entry)) {
+                (Some(id), Some(source)) => note_override(&self.config, id, entry, source),
+                (id, _) => shared.pending.extend(id),
             }
             match directive_of(entry).is_some() || entry.kind() == libraries::LIBRARY {
                 true => tracing::info!(
@@ -283,10 +288,8 @@ impl Admin {
     /// Writes the files if they lack something.
     pub(super) async fn store_settings(&mut self, cx: &Ctx) -> io::Result<()> {
         let Some(shared) = &mut self.shared_settings else { return Ok(()) };
-        if let Err(error) = shared.options.store(cx).await {
-            shared.driver.complain(format!(
-                "The options of this start cannot be stored, which is tried each second: {error}"
-            ));
+        if let Err(why) = shared.own.store(cx).await {
+            shared.driver.complain(why);
         }
         shared.driver.store(cx, shared.exchange.ledger()).await
     }

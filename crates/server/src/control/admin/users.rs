@@ -1,26 +1,26 @@
 //! The files of users, and their way to the other nodes: `aclfile`, and the ledger of `acl-cluster`.
 //!
 //! ```text
-//!     start:         `user` lines or aclfile --> the stored ledger on top --> the first configuration
+//!     start:         `user` lines or aclfile --> the stored ledger on top --> edits on top --> the first configuration
 //!     ACL SETUSER:   ledger --> the other nodes, the ledger's file --> all cores --> +OK
 //!     another node:  ledger --> all cores; the file within a second
 //! ```
 //!
-//! Not here: what is sent when, and which change wins (`acl::sharing`); what ACL LOAD keeps (`acl::Filed`).
+//! Not here: what is sent when, which change wins, and what an edit does (`acl::sharing`); what ACL LOAD keeps (`acl::Filed`).
 
 use super::ledger_driver::LedgerDriver;
+use super::record_file::RecordFile;
 use super::Admin;
-use crate::control::storage::places::{beside_nodes_conf, path};
+use crate::control::storage::places::path;
 use crate::messages::Membership;
-use acl::sharing::{self, Book, Change, Sharing};
-use acl::Filed;
+use acl::sharing::{self, Book, Change, Conflict, Edits, Sharing};
+use acl::{Filed, Users};
 use cluster::NodeId;
 use commands::{acl_catalog, reason, CommandError};
 use config::Config;
 use runtime::clock::unix_ms;
-use runtime::control::{read_file, replace_secret_file, unless_missing, Ctx};
+use runtime::control::{changed_ms, read_file, replace_secret_file, Ctx};
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 const TWO_PASSWORDS: &str =
@@ -38,28 +38,27 @@ pub struct StoredUsers {
 pub struct SharedUsers {
     sharing: Sharing<NodeId>,
     driver: LedgerDriver,
-    /// Where the node keeps the lines that it last knew of its `aclfile`.
-    lines_file: PathBuf,
-    /// The lines of the `aclfile` that `lines_file` does not have yet.
-    unsaved_lines: Option<Vec<u8>>,
+    edits: Edits,
+    record_file: RecordFile,
+    /// What the configuration files and the command line give, as the node has last read or written them.
+    configured: Config,
     /// Whether the node knows no other node and has no slots.
     is_alone: bool,
     /// Whether the node knows another node.
     knows_others: bool,
 }
 
-/// Returns the configuration with the users of `aclfile` and of the stored ledger. Fails if one of the two cannot be read, or if
-/// the file contradicts `requirepass`.
+/// Returns the configuration with the users of `aclfile` and of the stored ledger. Fails if one of the two cannot be read, if
+/// the file contradicts `requirepass`, or if a line has a [`Conflict`].
 pub fn load_at_start(config: &Config) -> Result<(Config, StoredUsers), String> {
     let aborting = |why| format!("Aborting startup because of ACL errors: {why}");
     let (mut config, mut filed) = (config.clone(), Filed::default());
     if config.aclfile().is_some() {
         filed = read_acl_file(&config).map_err(aborting)?;
-        let default = config.with_requirepass(filed.users.default_user());
-        config.users_mut().replace_by(&filed.users);
-        config.users_mut().put_default(default);
+        let users = configured_users(&config, &filed);
+        config.users_mut().replace_by(&users);
     }
-    let shared = config.acl_cluster().then(|| load_ledger(&mut config, &mut filed)).transpose()?;
+    let shared = config.acl_cluster().then(|| load_ledger(&mut config)).transpose()?;
     if contradicts(&config, &filed, shared.as_ref()) {
         if !filed.is_default_unmarked {
             return Err(aborting(format!("{TWO_PASSWORDS}. Keep one of them.")));
@@ -77,47 +76,43 @@ fn contradicts(config: &Config, filed: &Filed, shared: Option<&SharedUsers>) -> 
         && shared.is_none_or(|shared| shared.sharing.ledger().find(sharing::USER, acl::DEFAULT).is_none())
 }
 
-/// Reads the stored ledger, and lays its users over those of the configuration.
-fn load_ledger(config: &mut Config, filed: &mut Filed) -> Result<SharedUsers, String> {
-    let (ledger, driver) = LedgerDriver::load(config, Book::Users)?;
-    let own = config.users().clone();
-    apply(ledger.entries(), config, u64::MAX);
-    for user in own.iter().filter(|user| config.users().find(user.name()).is_none_or(|(_, now)| now != *user))
-    {
-        tracing::warn!(
-            "The user '{}' is as the cluster has changed it, not as configured",
-            user.name().escape_ascii()
-        );
+/// Returns the users that a start gets from this configuration, and from its ACL file if it has one.
+fn configured_users(config: &Config, filed: &Filed) -> Users {
+    if config.aclfile().is_none() {
+        return config.users().clone();
     }
-    let lines_file = beside_nodes_conf(config, b".aclfile");
-    let unsaved_lines = config.aclfile().map(|aclfile| {
-        // A line that was edited after a change is not outdated by it. The time alone does not tell: a mounted file has a new
-        // one at each start.
-        let (edited_ms, earlier) = (
-            runtime::control::modified_ms(path(aclfile)).unwrap_or(0),
-            read_known_lines(&lines_file, config),
-        );
-        for entry in ledger.entries().filter(|entry| entry.stamp() < edited_ms) {
-            filed.go_back(entry.name(), &earlier, config.users());
-        }
-        filed.text()
-    });
-    let sharing = Sharing::new(ledger);
-    Ok(SharedUsers { sharing, driver, lines_file, unsaved_lines, is_alone: false, knows_others: true })
+    let mut users = filed.users.clone();
+    users.put_default(config.with_requirepass(filed.users.default_user()));
+    users
 }
 
-fn read_known_lines(file: &std::path::Path, config: &Config) -> Filed {
-    let (name, context) = (file.display().to_string(), config.acl_context(acl_catalog()));
-    let text = unless_missing(read_file(file)).map_err(|error| reason(&error));
-    let read = |text: Option<Vec<u8>>| {
-        acl::read_file(&name, &text.unwrap_or_default(), context).map_err(|errors| errors.to_string())
-    };
-    text.and_then(read).unwrap_or_else(|why| {
-        tracing::warn!(
-            "{name} cannot be read, so ACL LOAD may bring old passwords back. Send ACL SAVE first: {why}"
-        );
-        Filed::default()
-    })
+/// Reads the stored ledger, and lays its users over those of the configuration, and the edits of the configuration over these.
+fn load_ledger(config: &mut Config) -> Result<SharedUsers, String> {
+    let (ledger, driver) = LedgerDriver::load(config, Book::Users)?;
+    let (record, record_file) = RecordFile::load(config, b".userlines")?;
+    let (configured, own) = (config.clone(), config.users().clone());
+    let of_acl_file = config.aclfile().map_or(Some(0), |file| changed_ms(path(file)));
+    let changed_ms = config.files_changed_ms().zip(of_acl_file).map(|(one, other)| one.max(other));
+    let changed_ms = changed_ms.filter(|_| !config.has_users_in_options());
+    let (now_ms, context) = (ledger.next_stamp(unix_ms()), config.acl_context(acl_catalog()));
+    let edits = Edits::find(record.unwrap_or_default(), &own, changed_ms, now_ms, context);
+    let sharing = Sharing::new(ledger.clone());
+    let mut shared =
+        SharedUsers { sharing, driver, edits, record_file, configured, is_alone: false, knows_others: true };
+    apply(ledger.entries(), config, u64::MAX);
+    for entry in ledger.entries() {
+        let line = own.find(entry.name()).map(|(_, line)| line);
+        if line.is_some_and(|line| shared.edits.doubts(line, changed_ms, entry, config.users())) {
+            return Err(shared.advice(entry.name(), Conflict::Undated));
+        }
+        if !shared.lay_edit_over(entry, config)?
+            && line.is_some_and(|line| config.users().find(entry.name()).is_none_or(|(_, now)| now != line))
+        {
+            let name = entry.name().escape_ascii();
+            tracing::warn!("The user '{name}' is as the cluster has changed it, not as configured");
+        }
+    }
+    Ok(shared)
 }
 
 fn read_acl_file(config: &Config) -> Result<Filed, String> {
@@ -148,20 +143,50 @@ fn apply<'a>(
 }
 
 impl SharedUsers {
-    async fn save(&mut self, cx: &Ctx) -> io::Result<()> {
-        self.save_lines(cx).await;
-        self.driver.store(cx, self.sharing.ledger()).await
+    /// Notes that CONFIG REWRITE has written files that give this configuration.
+    pub(super) fn note_rewrite(&mut self, written: Config, filed: &Filed) {
+        self.edits.note_lines(&configured_users(&written, filed), unix_ms());
+        self.configured = written;
     }
 
-    async fn save_lines(&mut self, cx: &Ctx) {
-        let Some(text) = self.unsaved_lines.take() else { return };
-        let file = self.lines_file.clone();
-        if let Err(error) = cx.spawn_io(move || replace_secret_file(&file, &text)).await {
-            let name = self.lines_file.display();
-            tracing::warn!(
-                "{name} cannot be written, so after a restart ACL LOAD may bring old passwords back: {error}"
-            );
+    /// Lays an edit over the user that the configuration has just got from this entry. Returns whether that changes the user.
+    fn lay_edit_over(&mut self, entry: &sharing::Entry, config: &mut Config) -> Result<bool, String> {
+        let name = entry.name();
+        let is_edited = self.edits.lay_over(entry, config.users_mut()).map_err(|it| self.advice(name, it))?;
+        if is_edited {
+            let name = name.escape_ascii();
+            tracing::warn!("The shared user '{name}' was edited in the configuration. The edit holds, and goes to all nodes");
         }
+        Ok(is_edited)
+    }
+
+    /// Returns what an operator has to do about a conflict in the line of this user.
+    fn advice(&self, name: &[u8], conflict: Conflict) -> String {
+        let (name, record) = (name.escape_ascii(), self.record_file.path.display());
+        match conflict {
+            Conflict::Removed => format!(
+                "The user '{name}' was removed from the configuration, but the cluster shares it (acl-cluster). To delete it, start \
+                 with its line once more, send ACL DELUSER {name}, and then remove the line. To keep it without a line, delete {record}."
+            ),
+            Conflict::Revoked => format!(
+                "The configuration has a password of the user '{name}' again that the cluster has revoked (acl-cluster). Give it the \
+                 present password or a new one. Only ACL SETUSER brings the old one back."
+            ),
+            Conflict::Undated => format!(
+                "The cluster's user '{name}' takes a password that the configuration does not (acl-cluster), and without {record} it \
+                 is not known which is right. Give it the cluster's passwords there, or remove its line or 'requirepass', and start. \
+                 Then change the password by ACL SETUSER, or by an edit and a restart."
+            ),
+        }
+    }
+
+    /// Writes the ledger, and then the record: an edit that the record has is not found again.
+    async fn save(&mut self, cx: &Ctx) -> io::Result<()> {
+        self.driver.store(cx, self.sharing.ledger()).await?;
+        if let Some(record) = self.edits.record() {
+            self.record_file.store(cx, record).await.unwrap_or_else(|why| self.driver.complain(why));
+        }
+        Ok(())
     }
 }
 
@@ -204,6 +229,7 @@ impl Admin {
             has_default: true,
             is_default_unmarked: false,
         });
+        self.store_users(cx).await;
         Ok(())
     }
 
@@ -212,7 +238,7 @@ impl Admin {
             tracing::warn!("{TWO_PASSWORDS}. The node may not start with both: remove 'requirepass', as CONFIG REWRITE does");
         }
         if let Some(shared) = &mut self.shared_users {
-            shared.unsaved_lines = Some(filed.text());
+            shared.edits.note_lines(&configured_users(&shared.configured, &filed), unix_ms());
         }
         self.filed_users = filed;
     }
@@ -253,6 +279,9 @@ impl Admin {
         shared
             .sharing
             .publish(names, Change { now_ms: unix_ms(), before, after, is_alone, knows_others, is_load });
+        if !is_load {
+            shared.edits.handle_command(names);
+        }
         let saved = shared.save(cx).await;
         self.send_users().await;
         saved.map_err(|error| CommandError::not_stored(&reason(&error)))
@@ -269,6 +298,13 @@ impl Admin {
                 shared.sharing.take_warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
                 let mut config = Config::clone(&self.config);
                 apply(changes.iter(), &mut config, self.facts.start.started_ms);
+                for entry in &changes {
+                    if let Err(why) = shared.lay_edit_over(entry, &mut config) {
+                        tracing::error!(
+                            "{why} Until then this node lacks the user, and will not start again."
+                        );
+                    }
+                }
                 if self.lockdown.as_ref().is_some_and(|guard| guard.is_lockdown(&config)) {
                     config.users_mut().note_lockdown();
                 }
@@ -283,6 +319,13 @@ impl Admin {
         let Some(shared) = &mut self.shared_users else { return };
         shared.driver.handle_tick();
         shared.sharing.handle_tick();
+        if shared.sharing.is_agreed() || !shared.knows_others {
+            let (edited, config) = (shared.edits.handle_agreement(), Arc::clone(&self.config));
+            if !edited.is_empty() {
+                // The log tells of a failure, and the next second tries again.
+                drop(self.share_users(cx, &edited, &config, false).await);
+            }
+        }
         self.store_users(cx).await;
         self.send_users().await;
     }

@@ -43,6 +43,8 @@ pub(super) struct Settings {
     pub secret_also: String,
     /// `acl-cluster`
     pub shares_users: bool,
+    /// The password in the line of the user `filed`, if there is such a line.
+    pub filed_password: Option<u64>,
     /// `cluster-shards`. Unless it is 0, the nodes have `cluster-join`, too.
     pub shards: usize,
     /// `cluster-replicas`
@@ -78,6 +80,7 @@ impl Settings {
             secret: String::new(),
             secret_also: String::new(),
             shares_users: false,
+            filed_password: None,
             shards: 0,
             replicas: 1,
             witness: None,
@@ -136,6 +139,7 @@ impl Settings {
         ]
         .map(|(name, value)| (name, value.to_owned()));
         let all = directives.into_iter().chain(self.sync_commit.into_iter().flat_map(SyncCommit::directives));
+        let all = all.chain(self.filed_password.map(|password| ("user filed on", format!(">{password}"))));
         config_of(all.chain(self.others.iter().map(|&(name, value)| (name, value.to_owned()))))
     }
 }

@@ -3,9 +3,11 @@
 //!
 //! 1. In the end, all nodes have the same users.
 //! 2. A user whose creation was confirmed is there, and one whose deletion was confirmed is not.
+//! 3. The line of a shared user is edited again and again, which never stops a start. One restart brings the last edit to all nodes.
 
 use super::{Fleet, SECOND_US};
 use crate::model::Answer;
+use runtime::simulated::Crash;
 use std::collections::BTreeMap;
 
 /// How long the nodes may take to agree when the cluster is healthy again, microseconds.
@@ -15,19 +17,23 @@ impl Fleet {
     /// Runs the cluster with faults and with changes of users.
     pub(super) fn live_with_shared_users(&mut self, seconds: u64) -> Result<(), String> {
         (self.settings.secret, self.settings.shares_users) = (self.new_secret(), true);
+        self.settings.filed_password = Some(self.world.random());
         self.start_all();
         self.form()?;
+        self.expect_ok(0, &["ACL", "SETUSER", "filed", "~shared"])?;
         self.start_writers(160_000);
         // Whether each user has to exist. One about which a node did not answer is not here.
         let mut promised = BTreeMap::new();
         let end = self.world.now_us() + seconds * SECOND_US;
         while self.world.now_us() < end {
+            self.settings.filed_password = Some(self.world.random());
             self.some_fault()?;
             (0..4).for_each(|_| self.change_users(&mut promised));
         }
         self.end_all_faults();
         self.wait_until_healthy()?;
         self.pass(AGREEMENT_US)?;
+        self.check_last_edit()?;
         self.check_users(&promised)?;
         self.final_checks()
     }
@@ -52,6 +58,17 @@ impl Fleet {
             }
             None => {}
         }
+    }
+
+    /// Rule 3. [`Fleet::check_users`] then compares the other nodes.
+    fn check_last_edit(&mut self) -> Result<(), String> {
+        let (host, password) = (self.any_host(), self.world.random());
+        self.settings.filed_password = Some(password);
+        self.crash(host, Crash::Killed);
+        self.start(host);
+        self.wait_until_healthy()?;
+        self.pass(AGREEMENT_US)?;
+        self.expect_ok(host, &["AUTH", "filed", &password.to_string()])
     }
 
     fn check_users(&mut self, promised: &BTreeMap<String, bool>) -> Result<(), String> {

@@ -1,0 +1,307 @@
+//! What an edit of a node's configuration does to a shared user. The start finds the edits by its [`Record`].
+//!
+//! ```text
+//!     start --> the edit on top of each entry of its user, on this node --> the ledgers agree --> a change for all nodes
+//! ```
+//!
+//! 1. A user has three parts: its passwords, `on` or `off`, and its permissions. An edit changes only the parts that differ from the
+//!    earlier line, so the outdated rest of a line undoes no command.
+//! 2. If a command has changed the same part after the edit, the command holds, unless it has left a password that the edit removes.
+//! 3. No edit opens `default` to clients without a password, because one forgotten line would open the cluster.
+//! 4. What may as well be an accident is a [`Conflict`], which stops the start.
+//! 5. An edit waits for the other nodes, which may have changed its user while this node was down. The record waits, too, so that
+//!    the next start finds the edit again.
+
+use super::entries::made_ms;
+use crate::{Context, User, Users, DEFAULT};
+use ledger::{Entry, Lines, Record};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The kind of the record's lines, which have the rules of a user.
+const RULES: &str = "rules";
+/// The kind of the record's lists of passwords that a user's line has lost. The newest hash is the first.
+const FORMER: &str = "former";
+/// How many such passwords of a user are remembered.
+const MOST_FORMER: usize = 16;
+
+/// Why a line of a shared user can neither be followed nor ignored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Conflict {
+    /// The line is gone, and the cluster has the user. A file may just be missing.
+    Removed,
+    /// The line has a password again that the cluster has revoked. The file may be an old copy.
+    Revoked,
+    /// There is no record, the file is newer than the last change, and the cluster takes a password that the line does not.
+    Undated,
+}
+
+/// A line that differs from the record.
+#[derive(Debug)]
+struct Edit {
+    before: Option<User>,
+    after: Option<User>,
+    /// Whether the user in force has something of the edit that the ledger lacks.
+    is_ahead: bool,
+    has_conflict: bool,
+}
+
+/// The edits that a start has found, until the cluster has them.
+#[derive(Debug)]
+pub struct Edits {
+    record: Record,
+    pending: BTreeMap<Arc<[u8]>, Edit>,
+    /// When they were made, or `None` if there was no record.
+    date: Option<u64>,
+}
+
+impl Edits {
+    /// Compares the configured users with the record. `changed_ms` is when their files were last changed, if they are all from files.
+    pub fn find(
+        record: Record,
+        configured: &Users,
+        changed_ms: Option<u64>,
+        now_ms: u64,
+        context: Context<'_>,
+    ) -> Edits {
+        let (date, earlier) = (record.date_of_edits(RULES, changed_ms, now_ms), record.clone());
+        let mut edits = Edits { record, pending: BTreeMap::new(), date };
+        let context = Context { keeps_unknown_names: true, ..context };
+        for name in edits.note_lines(configured, now_ms).into_iter().filter(|_| date.is_some()) {
+            let rules = earlier.find(RULES, &name).and_then(Entry::words);
+            let before =
+                rules.and_then(|rules| User::new(&name, context).ok()?.with_rules(rules, context).ok());
+            let after = configured.find(&name).map(|(_, user)| user.clone());
+            edits.pending.insert(name.into(), Edit { before, after, is_ahead: false, has_conflict: false });
+        }
+        edits
+    }
+
+    /// Returns the record, when it may be stored (rule 5).
+    pub fn record(&self) -> Option<&Record> {
+        self.pending.is_empty().then_some(&self.record)
+    }
+
+    /// Returns whether a start without a record has a [`Conflict::Undated`] in this line. `users` follow the entry.
+    pub fn doubts(&self, line: &User, changed_ms: Option<u64>, entry: &Entry, users: &Users) -> bool {
+        let lets_more_in =
+            |shared: &User| shared.is_on() && (!line.is_on() || shared.takes_more_passwords_than(line));
+        self.date.is_none()
+            && changed_ms.is_some_and(|ms| ms > made_ms(entry))
+            && users.find(line.name()).is_some_and(|(_, shared)| lets_more_in(shared))
+    }
+
+    /// Lays an edit over the user that `users` have just got from this entry. Returns whether that changes the user. After a conflict
+    /// the user is gone from this node.
+    pub fn lay_over(&mut self, entry: &Entry, users: &mut Users) -> Result<bool, Conflict> {
+        let name = entry.name();
+        let Some(edit) = self.pending.get_mut(name) else { return Ok(false) };
+        let shared = users.find(name).map(|(_, user)| user.clone());
+        let former = self.record.find(FORMER, name).and_then(Entry::words).unwrap_or_default();
+        let merged = edit.onto(shared.as_ref(), self.date >= Some(made_ms(entry)), former);
+        (edit.has_conflict, edit.is_ahead) = (merged.is_err(), false);
+        if edit.has_conflict {
+            users.remove(name);
+        }
+        if let Some(user) = merged?.filter(|user| Some(user) != shared.as_ref()) {
+            edit.is_ahead = users.put(user).is_ok();
+        }
+        Ok(edit.is_ahead)
+    }
+
+    /// A command on this node has shared these users as they are in force.
+    pub fn handle_command(&mut self, names: &[Arc<[u8]>]) {
+        names.iter().for_each(|name| drop(self.pending.remove(name)));
+    }
+
+    /// The node has all changes of its cluster. Returns the users that it has to share as they are in force.
+    pub fn handle_agreement(&mut self) -> Vec<Arc<[u8]>> {
+        let settled = self.pending.extract_if(.., |_, edit| !edit.has_conflict);
+        settled.filter(|(_, edit)| edit.is_ahead).map(|(name, _)| name).collect()
+    }
+
+    /// Notes that the configuration has these users, as after CONFIG REWRITE, ACL SAVE or ACL LOAD. Returns the names that differ.
+    pub fn note_lines(&mut self, configured: &Users, now_ms: u64) -> Vec<Vec<u8>> {
+        let lines: Lines = configured.iter().map(|user| (user.name().to_vec(), user.rules())).collect();
+        let earlier = self.record.clone();
+        let names = self.record.replace(RULES, &lines, now_ms, now_ms);
+        let hashes = |kind, name: &[u8]| {
+            let words = earlier.find(kind, name).and_then(Entry::words).unwrap_or_default();
+            words.iter().filter(|word| word.starts_with(b"#"))
+        };
+        let lost = names.iter().map(|name| {
+            let is_kept = |hash| lines.get(name).is_some_and(|rules| rules.contains(hash));
+            let lost = hashes(RULES, name).filter(|hash| !is_kept(*hash));
+            (name.clone(), lost.chain(hashes(FORMER, name)).take(MOST_FORMER).cloned().collect())
+        });
+        self.record.add(FORMER, lost.collect(), now_ms);
+        // A record remembers only so many removed lines.
+        self.record.retain(FORMER, |name| earlier.find(RULES, name).is_some());
+        names
+    }
+}
+
+impl Edit {
+    /// Returns what the edit makes of the cluster's user, which is `None` if it is deleted. `is_later` than the cluster's last change.
+    fn onto(
+        &self,
+        shared: Option<&User>,
+        is_later: bool,
+        former: &[Vec<u8>],
+    ) -> Result<Option<User>, Conflict> {
+        let Some(line) = &self.after else {
+            return if shared.is_some_and(User::is_on) {
+                Err(Conflict::Removed)
+            } else {
+                Ok(shared.cloned())
+            };
+        };
+        // Rules 1 and 2, for the part in which two users are the `same`.
+        let takes = |same: fn(&User, &User) -> bool| match &self.before {
+            Some(before) => !same(before, line) && (is_later || shared.is_some_and(|it| same(before, it))),
+            None => is_later,
+        };
+        let user = match shared {
+            None if takes(User::has_passwords_of) => line.clone(),
+            None => return Ok(None),
+            Some(shared) => {
+                let removed = self.before.as_ref().map(|before| lacking(before, line)).unwrap_or_default();
+                let is_left = lacking(shared, line).iter().any(|hash| removed.contains(hash));
+                let [passwords, state, permissions] = [
+                    takes(User::has_passwords_of) || is_left,
+                    takes(|one, other| one.is_on() == other.is_on()),
+                    takes(|one, other| one.with_login_of(other) == *other),
+                ]
+                .map(|is_taken| if is_taken { line } else { shared });
+                permissions.with_login_of(state).with_passwords_of(passwords)
+            }
+        };
+        let is_open = |user: &User| user.is_on() && user.takes_any_password();
+        let opens = is_open(&user) && (*line == User::default_with(None) || !shared.is_some_and(is_open));
+        if &line.name()[..] == DEFAULT && opens {
+            return Ok(shared.cloned());
+        }
+        let new = shared.map_or_else(|| user.password_hashes(), |shared| lacking(&user, shared));
+        match new.iter().any(|hash| former.iter().any(|rule| rule.ends_with(hash.as_bytes()))) {
+            true => Err(Conflict::Revoked),
+            false => Ok(Some(user)),
+        }
+    }
+}
+
+/// Returns the hashes of the passwords of a user that another one lacks.
+fn lacking(user: &User, other: &User) -> Vec<String> {
+    let theirs = other.password_hashes();
+    user.password_hashes().into_iter().filter(|hash| !theirs.contains(hash)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sharing::{apply, USER};
+    use crate::tests::{context, user};
+
+    const READ_MS: u64 = 1_800_000_000_000;
+    const EDIT_MS: u64 = READ_MS + 100;
+
+    /// Returns the users of a text such as `app on >a`. It may be empty.
+    fn users(line: &str) -> Users {
+        let mut users = Users::default();
+        if let [name, rules @ ..] = &line.split_whitespace().collect::<Vec<_>>()[..] {
+            users.put(user(name, rules)).expect("room");
+        }
+        users
+    }
+
+    fn entry(name: &str, line: &str, stamp: u64) -> Arc<Entry> {
+        Entry::new(USER, stamp, name.as_bytes(), users(line).find(name.as_bytes()).map(|(_, it)| it.rules()))
+    }
+
+    /// Starts with the last of these lines, after the node has had the others.
+    fn start(lines: &[&str]) -> (Edits, Users) {
+        let (last, earlier) = lines.split_last().expect("a line");
+        let mut first = Edits::find(Record::default(), &Users::default(), None, READ_MS, context());
+        earlier.iter().for_each(|line| drop(first.note_lines(&users(line), READ_MS)));
+        (Edits::find(first.record, &users(last), Some(EDIT_MS), EDIT_MS + 100, context()), users(last))
+    }
+
+    #[track_caller]
+    fn check(lines: &[&str], (shared, stamp): (&str, u64), expected: Result<&str, Conflict>) {
+        let (mut edits, mut in_force) = start(lines);
+        let entry = entry(lines[0].split(' ').next().expect("a name"), shared, stamp);
+        apply([&entry], &mut in_force, context());
+        let result = edits.lay_over(&entry, &mut in_force).map(|_| in_force);
+        assert_eq!(result, expected.map(users));
+    }
+
+    #[test]
+    fn an_edit_changes_only_the_parts_that_were_edited() {
+        for stamp in [EDIT_MS - 1, EDIT_MS + 1] {
+            check(&["app on >a ~x", "app on >b ~x"], ("app on >a ~x ~y", stamp), Ok("app on >b ~x ~y"));
+            check(&["app on >a ~x", "app on >a ~y"], ("app off >c ~x", stamp), Ok("app off >c ~y"));
+            check(&["app on >a", "app off >a"], ("app on >c ~x", stamp), Ok("app off >c ~x"));
+            check(&["app on >a", "app on >b"], ("app on >a >c", stamp), Ok("app on >b"));
+            check(&["app on >a", "app on >a"], ("app on >c", stamp), Ok("app on >c"));
+            check(&["app on >a", "app on >a ~x"], ("", stamp), Ok(""));
+        }
+    }
+
+    #[test]
+    fn of_an_edit_and_a_command_for_one_part_the_later_holds() {
+        let lines = ["app on >a ~x", "app on >b ~y"];
+        for shared in ["app on >c ~z", ""] {
+            check(&lines, (shared, EDIT_MS - 1), Ok(lines[1]));
+            check(&lines, (shared, EDIT_MS + 1), Ok(shared));
+        }
+    }
+
+    #[test]
+    fn no_edit_opens_the_default_user() {
+        for shared in ["default on >a +get", "default off", "default on nopass +get"] {
+            check(&[shared, ""], (shared, READ_MS), Ok(shared));
+        }
+        check(&["default on >a", "default on >b"], ("default on >a", READ_MS), Ok("default on >b"));
+    }
+
+    #[test]
+    fn what_may_be_an_accident_is_a_conflict() {
+        check(&["app on >a", ""], ("app on >a", READ_MS), Err(Conflict::Removed));
+        check(&["app on >a", ""], ("app off >a", READ_MS), Ok("app off >a"));
+        check(&["app on >a", ""], ("", READ_MS), Ok(""));
+        check(&["app on >a", "app on >b", "app on >a"], ("app on >b", READ_MS), Err(Conflict::Revoked));
+        check(&["app on >a", "", "app on >a"], ("", READ_MS), Err(Conflict::Revoked));
+        check(&["app on >a", "app on >b", "app on >a"], ("app on >a", READ_MS), Ok("app on >a"));
+    }
+
+    #[test]
+    fn an_edit_waits_for_what_the_cluster_has_done_meanwhile() {
+        let (mut edits, mut in_force) = start(&["app on >a ~x", "app on >a ~y"]);
+        for entry in [entry("app", "app on >a ~x", READ_MS), entry("app", "app on >c ~x", READ_MS + 1)] {
+            apply([&entry], &mut in_force, context());
+            assert_eq!(edits.lay_over(&entry, &mut in_force), Ok(true));
+        }
+        assert_eq!((in_force, edits.record()), (users("app on >c ~y"), None));
+        assert_eq!(edits.handle_agreement(), [Arc::from(&b"app"[..])]);
+        assert!(edits.record().is_some());
+    }
+
+    #[test]
+    fn without_a_record_only_a_newer_file_with_fewer_passwords_is_doubted() {
+        let doubts = |shared: &str, stamp| {
+            let edits =
+                Edits::find(Record::default(), &users("app on >a"), Some(EDIT_MS), EDIT_MS, context());
+            edits.doubts(
+                &user("app", &["on", ">a"]),
+                Some(EDIT_MS),
+                &entry("app", shared, stamp),
+                &users(shared),
+            )
+        };
+        assert!(doubts("app on >b", EDIT_MS - 1));
+        assert!(
+            !doubts("app on >b", EDIT_MS + 1) && !doubts("app on >a ~x", EDIT_MS - 1) && !doubts("", READ_MS)
+        );
+        let alone = super::super::entries::provisional_stamp;
+        assert!(doubts("app on >b", alone(EDIT_MS - 50)) && !doubts("app on >b", alone(EDIT_MS + 50)));
+    }
+}
