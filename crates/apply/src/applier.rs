@@ -285,8 +285,7 @@ impl Applier {
         self.problems.failed += ran.errors.count;
         if let Some(error) = &ran.errors.first {
             let (index, name) = ran.errors.command.unwrap_or_default();
-            let problem =
-                Problem::failed(offsets[index], name, ran.errors.key.as_deref(), &error.to_string());
+            let problem = Problem::of_error(offsets[index], name, ran.errors.key.as_deref(), error);
             self.note_problem(problem, ran.errors.stops);
             if ran.errors.stops {
                 self.close_window();

@@ -1,7 +1,8 @@
 //! The hot keys, the big keys and the slow commands of all nodes.
 //!
 //! HOTKEYS, BIGKEYS and SLOWLOG name any key to a user who may run them. The console shows less: it leaves out the keys
-//! that the user may not read, and shows the arguments of slow commands only to a user who may read all keys.
+//! that the user may not read, and shows the arguments of slow commands only to a user who may read all keys
+//! and has the login that values need.
 
 use crate::nodes::Node;
 use crate::replies::{array, array_reply, bytes, field, number, Answer, Command, Gap};
@@ -34,6 +35,8 @@ pub struct Keys {
     hot: List<Key>,
     big: List<Key>,
     slow: List<SlowCommand>,
+    /// Whether the arguments of slow commands are left out for lack of a login.
+    needs_login: bool,
 }
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
@@ -78,14 +81,15 @@ pub fn questions(node: &Node) -> Vec<Command> {
 
 impl Keys {
     /// Reads the answers to [`questions`], in the order of the nodes.
-    pub fn read(nodes: &[Node], answers: &[Answer], rights: &impl Rights) -> Keys {
-        let mut keys = Keys::default();
+    pub fn read(nodes: &[Node], answers: &[Answer], rights: &impl Rights, sees_values: bool) -> Keys {
+        let mut keys = Keys { needs_login: !sees_values, ..Keys::default() };
+        let shows_arguments = sees_values && rights.may_read_all();
         for (node, answer) in nodes.iter().zip(answers).filter(|(node, _)| node.figures.is_some()) {
             let list = |index| match index == 0 || node.is_ringslot() {
                 true => array_reply(answer, index),
                 false => Err("only Ringslot nodes tell this".into()),
             };
-            keys.slow.add(node, list(0), |row| slow_command(node, row, rights));
+            keys.slow.add(node, list(0), |row| slow_command(node, row, shows_arguments));
             keys.hot.add(node, list(1), |row| key(node, row, "qps", rights));
             let has_keys_of = |other: &Node| node.primary.as_ref() == Some(&other.id) && other.is_ringslot();
             if node.primary.is_none() || (node.is_myself && !nodes.iter().any(has_keys_of)) {
@@ -125,10 +129,10 @@ fn key(node: &Node, row: &Response, figure: &str, rights: &impl Rights) -> Optio
     })
 }
 
-fn slow_command(node: &Node, row: &Response, rights: &impl Rights) -> Option<SlowCommand> {
+fn slow_command(node: &Node, row: &Response, shows_arguments: bool) -> Option<SlowCommand> {
     let [_id, ended_s, took_us, words, client, client_name, ..] = array(row)? else { return None };
     let words = array(words)?;
-    let shown = words.len().min(if rights.may_read_all() { 1 + MOST_ARGUMENTS } else { 1 });
+    let shown = words.len().min(if shows_arguments { 1 + MOST_ARGUMENTS } else { 1 });
     Some(SlowCommand {
         node: node.address.clone(),
         ended_s: number(ended_s)?,
@@ -158,12 +162,14 @@ mod tests {
         ];
         let names =
             |list: &List<Key>| list.rows.iter().map(|key| key.name.clone()).collect::<Vec<_>>().join(" ");
-        let all = Keys::read(&nodes, &answers, &Prefix(""));
+        let all = Keys::read(&nodes, &answers, &Prefix(""), true);
         assert_eq!([names(&all.hot), names(&all.big)], ["secret app:1", "secret"]);
         assert_eq!(all.slow.rows[0].words, ["SET", "secret", "value"]);
         assert_eq!(all.big.gaps, [nodes[1].gap("NOPERM no")]);
-        let some = Keys::read(&nodes, &answers, &Prefix("app:"));
+        let some = Keys::read(&nodes, &answers, &Prefix("app:"), true);
         assert_eq!([names(&some.hot), names(&some.big)], ["app:1", ""]);
         assert_eq!((some.slow.rows[0].words.join(" ").as_str(), some.slow.rows[0].left_out), ("SET", 2));
+        let anonymous = Keys::read(&nodes, &answers, &Prefix(""), false);
+        assert_eq!((&anonymous.slow, anonymous.needs_login), (&some.slow, true));
     }
 }

@@ -12,11 +12,19 @@ pub(crate) struct Outbox {
     pub messages: VecDeque<(u8, Message)>,
     pub control: VecDeque<ToControl>,
     pub outputs: VecDeque<Output>,
+    /// Whether lines for the log leave users' data out.
+    pub hides_user_data: bool,
 }
 
 impl Outbox {
-    pub fn new(core: u8) -> Outbox {
-        Outbox { core, messages: VecDeque::new(), control: VecDeque::new(), outputs: VecDeque::new() }
+    pub fn new(core: u8, hides_user_data: bool) -> Outbox {
+        Outbox {
+            core,
+            messages: VecDeque::new(),
+            control: VecDeque::new(),
+            outputs: VecDeque::new(),
+            hides_user_data,
+        }
     }
 
     /// Returns the number of the core that sends.

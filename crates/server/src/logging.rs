@@ -47,6 +47,7 @@ struct Log {
     tells_stdout: bool,
     is_replica: AtomicBool,
     form: RwLock<Form>,
+    hides_user_data: AtomicBool,
 }
 
 /// Fails if the log file cannot be opened.
@@ -71,8 +72,8 @@ pub fn start(config: &Config) -> std::io::Result<()> {
     let (filter, level) = reload::Layer::new(filter(config.loglevel()));
     tracing::subscriber::set_global_default(Registry::default().with(filter).with(lines))
         .map_err(std::io::Error::other)?;
-    let _ =
-        LOG.set(Log { queue, level, tells_stdout, is_replica: false.into(), form: Form::of(config).into() });
+    let (form, hides_user_data) = (Form::of(config).into(), config.hides_user_data().into());
+    let _ = LOG.set(Log { queue, level, tells_stdout, is_replica: false.into(), form, hides_user_data });
     Ok(())
 }
 
@@ -82,7 +83,13 @@ pub fn configure(config: &Config) {
         // This fails only when the subscriber is gone, and a global one stays.
         let _ = log.level.reload(filter(config.loglevel()));
         *log.form.write().unwrap_or_else(PoisonError::into_inner) = Form::of(config);
+        log.hides_user_data.store(config.hides_user_data(), Ordering::Relaxed);
     }
+}
+
+/// Returns `hide-user-data-from-log`, for code that has no configuration.
+pub fn hides_user_data() -> bool {
+    LOG.get().is_none_or(|log| log.hides_user_data.load(Ordering::Relaxed))
 }
 
 /// Sets whether this node is a replica, which each line shows.

@@ -76,6 +76,26 @@ fn the_local_cluster_passes_over_a_taken_admin_port_and_has_load_in_its_history(
 }
 
 #[test]
+fn the_arguments_of_slow_commands_need_the_login_that_values_need() {
+    let (server, port) = start(Setup::subject(1).with("slowlog-log-slower-than", "0"));
+    let mut client = server.client();
+    client.call(&["SET", "k", "private"]).ok();
+    client.call(&["CONFIG", "SET", "slowlog-log-slower-than", "-1"]).ok();
+    client.call(&["ACL", "SETUSER", "all", "on", ">secret", "+@all", "~*", "&*"]).ok();
+    let shows_arguments = |headers: &[&str]| {
+        await_json(port, "keys", headers, |keys| !keys["slow"]["rows"][0].is_null())
+            .to_string()
+            .contains("private")
+    };
+    assert!(shows_arguments(&[&login("all", "secret")]));
+    assert!(!shows_arguments(&[]) && !shows_arguments(&[&login("default", "any")]));
+    for (value, is_shown) in [("yes", true), ("no", false)] {
+        client.call(&["CONFIG", "SET", "admin-show-values", value]).ok();
+        assert_eq!(shows_arguments(&[]), is_shown);
+    }
+}
+
+#[test]
 fn each_user_sees_what_acl_allows_on_all_nodes_of_a_cluster_with_tls() {
     let ca = Authority::new("console");
     let setup = || Setup::subject(1).cluster().tls(&ca).with("tls-cluster", "yes");

@@ -58,7 +58,8 @@ fn an_emptied_document_stays_in_the_replica_its_aof_and_its_replicas(theirs: &Pr
 
 with_peers!(a_path_that_redis_reads_otherwise_stops_the_replica: redis_7, redis_8);
 fn a_path_that_redis_reads_otherwise_stops_the_replica(theirs: &Program) {
-    let (primary, replica) = (server(theirs.clone(), 1, &[]), server(Program::subject(), 1, &[]));
+    let telling = [("hide-user-data-from-log", "no")];
+    let (primary, replica) = (server(theirs.clone(), 1, &[]), server(Program::subject(), 1, &telling));
     follow(&mut replica.client(), primary.port());
     wait_in_sync(&mut primary.client(), &mut replica.client());
     for line in ["JSON.SET list $ [1,2]", "JSON.SET list $[-3] 0"] {
@@ -95,7 +96,7 @@ fn a_refused_sketch_is_named_and_a_cuckoo_filter_can_be_left_out() {
         let entries = [b"\x00\x01a\x01v\xfe\x03\x07\x04seen", id, fields, b"\x00"].concat();
         fs::write(stopped.dir().join("dump.rdb"), snapshot(&entries)).expect("our own file");
         let refusal = stopped.refusal();
-        assert!(refusal.contains(&format!("the key 'seen' in database 3 {what}")), "{refusal}");
+        assert!(refusal.contains(&format!("the key '*redacted*' in database 3 {what}")), "{refusal}");
     }
     let node = stopped.with("rdb-unknown-types", "skip").start_again();
     assert_eq!(node.client().call(&["GET", "a"]).text(), "v");

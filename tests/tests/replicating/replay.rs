@@ -84,6 +84,23 @@ fn a_replica_stops_and_says_why_until_an_operator_lets_it_synchronize() {
 }
 
 #[test]
+fn users_data_is_in_the_log_and_in_info_only_on_request() {
+    let (primary, replica) = pair(1, &[("timeout", "1"), ("loglevel", "verbose")]);
+    let mut idle = replica.client();
+    idle.call(&["CLIENT", "SETNAME", "private"]).ok();
+    replica.await_log("name=*redacted*");
+    replica.client().call(&["CONFIG", "SET", "timeout", "0"]).ok();
+    let mut client = replica.client();
+    replicate(&mut primary.client(), "XGROUP SETID private:key private:group 0");
+    let why = await_stop(&mut client);
+    assert!(!why.contains("private") && why.contains("hide-user-data-from-log no"), "{why}");
+    replica.await_log("Replication has stopped");
+    assert!(!replica.log().contains("private"), "{}", replica.log());
+    client.call(&["CONFIG", "SET", "hide-user-data-from-log", "no"]).ok();
+    wait::until(PATIENCE, || await_stop(&mut client).contains("private:key").then_some(())).expect("the key");
+}
+
+#[test]
 fn only_the_directive_lets_a_replica_skip() {
     let (primary, replica) = pair(2, &[]);
     let (mut writer, mut client) = (primary.client(), replica.client());

@@ -73,7 +73,7 @@ fn file(version: &str, more: &[u8], checksum: [u8; 8]) -> Vec<u8> {
 fn a_replica_keeps_its_data_when_it_cannot_read_the_primarys() {
     for (payload, reason) in [
         (file("0099", b"", [0; 8]), "its RDB version is 99"),
-        (file("0010", b"\x07\x03mod\x81", [0; 8]), "the key 'mod' in database 0 needs a module"),
+        (file("0010", b"\x07\x03mod\x81", [0; 8]), "the key '*redacted*' in database 0 needs a module"),
         (file("0010", b"\xf7\x81", [0; 8]), "it has data of a module"),
         (file("0010", b"", [1; 8]), "the checksum is wrong"),
         (file("0010", b"\xfe\x20\x00\x01k\x01v", [0; 8]), "keys in database 32"),

@@ -459,12 +459,14 @@ fn types_that_are_not_here_are_refused_by_name_or_skipped() {
     let (port, stopped) = (server.port(), server.crash());
     fs::write(stopped.dir().join(DUMP), &file).expect("our own file");
     let text = refusal("a value of a module", &Setup::subject(2), port, stopped.dir());
-    assert!(text.contains("'filter'") && text.contains("rdb-unknown-types"), "{text}");
+    assert!(!text.contains("filter") && text.contains("rdb-unknown-types"), "{text}");
+    let telling = Setup::subject(2).with("hide-user-data-from-log", "no");
+    assert!(refusal("a value of a module", &telling, port, stopped.dir()).contains("the key 'filter'"));
 
     let server = stopped.with("rdb-unknown-types", "skip").start_again();
     assert_eq!(server.client().call(&["GET", "text"]).text(), "value");
     assert_eq!(server.client().call(&["DBSIZE"]).integer(), 2);
-    server.await_log("keys left out: 1; the key 'filter' in database 0");
+    server.await_log("keys left out: 1; the key '*redacted*' in database 0");
     server.client().call(&["SAVE"]).ok();
     assert_eq!(server.crash().start_again().client().call(&["DBSIZE"]).integer(), 2);
 }

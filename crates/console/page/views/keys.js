@@ -16,15 +16,19 @@ export function show(cluster, _, result) {
       ["", "optional", (key) => meter(key.figure / rows[0].figure)],
       [title, "number", (key) => format(key.figure)],
     ]);
-  return loaded(result, ({ hot, big, slow }) => [
+  return loaded(result, ({ hot, big, slow, needs_login }) => [
     h(
       "div.columns.wide",
       null,
       card("Hot keys", "estimated from a sample", keyTable(hot, "No key is used often.", "Uses/s", count), gaps(hot.gaps)),
       card("Big keys", "above 1 KB", keyTable(big, "No key is big.", "Size", bytes), gaps(big.gaps)),
     ),
-    card("Slow commands", "the latest in the slow logs", slowTable(slow.rows), gaps(slow.gaps)),
+    card("Slow commands", "the latest in the slow logs", slowTable(slow.rows), needs_login && login(), gaps(slow.gaps)),
   ]);
+}
+
+function login() {
+  return h("p.muted", null, h("a", { href: `login${location.hash}` }, "Log in"), " to see the arguments.");
 }
 
 function slowTable(rows) {

@@ -48,12 +48,14 @@ impl Connection {
     /// Writes a line about this client to the log file.
     pub(crate) fn log(&self, level: LogLevel, what: &str, outbox: &mut Outbox) {
         let session = &self.session;
+        let shown =
+            |name| if outbox.hides_user_data { commands::problems::REDACTED.as_bytes() } else { name };
         let text = format!(
             "{what}: id={} addr={} laddr={} name={} db={} qbuf={} omem={} cmd={}",
             session.id,
             session.peer,
             session.local,
-            String::from_utf8_lossy(session.name.as_deref().unwrap_or_default()),
+            String::from_utf8_lossy(session.name.as_deref().map(shown).unwrap_or_default()),
             session.db,
             self.query_bytes(),
             self.output_bytes(),

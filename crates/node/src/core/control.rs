@@ -86,6 +86,7 @@ impl Core {
     fn apply_config(&mut self, config: Arc<Config>) {
         let has_other_users = config.users().version() != self.engine.config().users().version();
         let is_lockdown = config.users().lockdowns() > self.engine.config().users().lockdowns();
+        self.outbox.hides_user_data = config.hides_user_data();
         self.engine.set_config(config);
         if is_lockdown {
             self.end_clients(access::of_default_user(&self.connections));

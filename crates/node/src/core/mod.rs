@@ -198,6 +198,7 @@ impl Core {
                 hash_seed: setup.hash_seed,
             },
         );
+        let hides_user_data = setup.config.hides_user_data();
         let relocation = Relocation::new(setup.core, setup.cores, Arc::clone(&facts.node.client_cores));
         let mut core = Core {
             id: setup.core,
@@ -223,7 +224,7 @@ impl Core {
             client_ids: listing::ClientIds::default(),
             lingering: Lingering::default(),
             agenda: Agenda::default(),
-            outbox: Outbox::new(setup.core),
+            outbox: Outbox::new(setup.core, hides_user_data),
             unshared: Default::default(),
             scratch: Scratch::default(),
             upkeep: background::Upkeep::default(),

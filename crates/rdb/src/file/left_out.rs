@@ -58,6 +58,12 @@ impl LeftOut {
         self.keys == 0 && self.metadata == 0 && self.module_data.is_empty()
     }
 
+    /// Returns this with one text in place of all names of keys.
+    pub fn with_keys_named(mut self, name: &str) -> LeftOut {
+        self.first.iter_mut().for_each(|first| first.key = name.to_owned());
+        self
+    }
+
     /// Notes a key, which is the one with this number in the file.
     pub(super) fn add(&mut self, number: u64, database: u64, key: &[u8], lack: Lack) {
         self.keys += 1;

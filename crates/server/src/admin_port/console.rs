@@ -9,8 +9,8 @@
 //! 1. Users share nothing that came from a node: each login has its own cache and its own connections. A change of the users
 //!    makes them start anew.
 //! 2. The timeline is the exception. It follows from the list of the nodes, so a user sees it who may see that list.
-//! 3. Values need a login with a password, or `admin-show-values yes`. A web browser sends no password until it is refused, so
-//!    `/login` is the page for those who have shown one.
+//! 3. Values, and the arguments of slow commands, need a login with a password, or `admin-show-values yes`. A web browser sends no
+//!    password until it is refused, so `/login` is the page for those who have shown one.
 //!
 //! Not here: what the replies mean, and the page (the crate `console`).
 
@@ -27,7 +27,7 @@ use console::browser::Search;
 use console::timeline::Timeline;
 use http::{Request, Response, Status};
 use peers::Peers;
-use rights::{has_shown_password, Identity};
+use rights::{has_shown_password, sees_values, Identity};
 use runtime::clock;
 use runtime::control::Ctx;
 use std::cell::RefCell;
@@ -91,8 +91,7 @@ impl Console {
     }
 
     async fn value(&self, request: &Request, client: &Client) -> Response {
-        let config = self.node.config();
-        if !config.admin_show_values() && !has_shown_password(client, &config) {
+        if !sees_values(client, &self.node.config()) {
             let why = "Values are shown only after a login with a password, or with admin-show-values yes.";
             return Response::text(Status::Forbidden, why);
         }

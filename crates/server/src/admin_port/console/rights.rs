@@ -11,6 +11,8 @@ pub struct Identity {
     /// The password of the request. It has none if the user needs none, or has shown a certificate.
     pub password: Option<Vec<u8>>,
     users_version: u64,
+    /// Whether what is kept for the login may have values.
+    pub sees_values: bool,
 }
 
 impl Identity {
@@ -19,6 +21,7 @@ impl Identity {
             user: client.user().to_vec(),
             password: client.login().map(|(_, password)| password.to_vec()),
             users_version: config.users().version(),
+            sees_values: sees_values(client, config),
         }
     }
 }
@@ -27,6 +30,11 @@ impl Identity {
 pub fn has_shown_password(client: &Client, config: &Config) -> bool {
     let user = config.users().find(client.user());
     client.login().is_some() && user.is_some_and(|(_, user)| !user.takes_any_password())
+}
+
+/// Returns whether a request may see values, as far as its user may read them.
+pub fn sees_values(client: &Client, config: &Config) -> bool {
+    config.admin_show_values() || has_shown_password(client, config)
 }
 
 /// The rights of a user on keys, whichever commands the user may run, and on commands.

@@ -217,7 +217,8 @@ impl Viewer {
     async fn keys(&self, client: &Client, nodes: &[nodes::Node]) -> Renewed {
         let answers = self.ask(client, nodes, keys::questions).await;
         let config = self.node.config();
-        Ok((to_json(&Keys::read(nodes, &answers, &KeyRights::of(client, &config)?)), KEYS_LAST))
+        let keys = Keys::read(nodes, &answers, &KeyRights::of(client, &config)?, self.identity.sees_values);
+        Ok((to_json(&keys), KEYS_LAST))
     }
 
     async fn clients(&self, client: &Client, node: &nodes::Node) -> Renewed {

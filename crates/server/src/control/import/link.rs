@@ -205,7 +205,7 @@ impl Imports {
                 Step::Acknowledge(_) | Step::SetSlot(_) => {}
             }
         }
-        applier.stop().into_iter().for_each(|problem| open.refuse(problem));
+        applier.stop().into_iter().for_each(|problem| open.refuse(&problem.shown(&self.env.config())));
         open.check()
     }
 

@@ -18,6 +18,10 @@ impl Replication {
     pub fn handle_config(&self) {
         let skips = self.env.config().skips_replay_errors();
         self.with_primary(|primary| primary.applier.iter_mut().for_each(|applier| applier.set_skips(skips)));
+        // INFO shows more or less of the reason.
+        if self.upstream.borrow().standing.stopped_by.is_some() {
+            self.cores.tell();
+        }
     }
 
     /// Stops replication if the applier has stopped.
@@ -29,15 +33,16 @@ impl Replication {
         };
         let again = if self.env.config().cluster_enabled() { "CLUSTER REPLICATE" } else { "REPLICAOF" };
         tracing::error!(
-            "Replication has stopped: {problem}. This replica lacks the master's writes from there on, and takes no part in \
+            "Replication has stopped: {}. This replica lacks the master's writes from there on, and takes no part in \
              failovers. When the master sends no such commands any more, {again} synchronizes it anew. With \
-             'replay-errors skip' it follows without them."
+             'replay-errors skip' it follows without them. INFO keeps the reason in stream_stopped_reason.",
+            problem.shown(&self.env.config())
         );
         self.storage.lose_copy("replication has stopped");
         self.disconnect_replicas("replication has stopped here");
         self.end_stream();
         self.log.end_history();
-        self.upstream.borrow_mut().standing.stopped_by = Some(problem.to_string());
+        self.upstream.borrow_mut().standing.stopped_by = Some(problem);
         self.with_primary(|primary| {
             (primary.is_halted, primary.outgoing) = (true, None);
             primary.note_link_lost()

@@ -201,7 +201,7 @@ impl Replication {
             failover: up.failover,
             stream_commands_failed: up.commands_failed,
             stream_commands_unknown: up.commands_unknown,
-            stopped_by: up.standing.stopped_by.clone(),
+            stopped_by: up.standing.stopped_by.as_ref().map(|problem| problem.shown(&self.env.config())),
             has_atomic_moves: self.log.imports().are_used,
             queued: down.replicas.values().map(Replica::queued).sum(),
             traffic: down.timers.traffic,

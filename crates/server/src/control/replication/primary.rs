@@ -145,6 +145,7 @@ impl Replication {
         let (failed, unknown) = std::mem::replace(&mut primary.counted, (problems.failed, problems.unknown));
         let is_news = |_: &_| failed + unknown == 0 && self.env.config().skips_replay_errors();
         if let Some(first) = problems.first.as_ref().filter(is_news) {
+            let first = first.shown(&self.env.config());
             tracing::warn!(
                 "replay-errors is skip, so this replica goes on with other data than its master: {first}"
             );

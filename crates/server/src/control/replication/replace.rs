@@ -69,7 +69,7 @@ impl Replication {
     /// file cannot be read, or if it has no keys and that is not allowed.
     pub(super) async fn replace_keys(&self, payload: Payload) -> Result<(), End> {
         let Payload { id, offset, has_own_writes, file, inspector, .. } = payload;
-        let keys = inspector.keys().map_err(unreadable)?;
+        let keys = inspector.keys().map_err(|why| unreadable(&why, &self.env.config()))?;
         // DEBUG RELOAD saves and loads the old keys first.
         self.env.until(|| !self.upstream.borrow().is_paused).await;
         // A leader in sync commit has all that was committed.
@@ -127,8 +127,9 @@ impl Replication {
     /// Checks the received bytes and writes them to the file, on another thread. Fails if this version cannot read
     /// them, or if the file cannot be written.
     pub(super) async fn save_block(&self, mut payload: Payload) -> Result<Payload, End> {
+        let config = self.env.config();
         let save = move || {
-            payload.inspector.inspect(&payload.block).map_err(unreadable)?;
+            payload.inspector.inspect(&payload.block).map_err(|why| unreadable(&why, &config))?;
             let written = payload.file.append(&payload.block);
             written.map_err(|error| End::Data(format!("the master's data cannot be written: {error}")))?;
             payload.block.clear();
@@ -138,6 +139,6 @@ impl Replication {
     }
 }
 
-fn unreadable(why: Unreadable) -> End {
-    End::Data(format!("the master's data cannot be read here: {}", explain(&why)))
+fn unreadable(why: &Unreadable, config: &config::Config) -> End {
+    End::Data(format!("the master's data cannot be read here: {}", explain(why, config)))
 }

@@ -144,6 +144,7 @@ impl Replication {
             // Other nodes take an offset above 0 for a sign that this node has data.
             self.log.reset_history();
         } else if let Some(command) = &self.upstream.borrow().standing.stopped_by {
+            let command = command.shown(&self.env.config());
             tracing::warn!("This node becomes a master without its master's last writes: {command}");
         }
         if self.upstream.borrow().standing.needs_new_aof(keeps_data, self.has_writers_beside_aof()) {

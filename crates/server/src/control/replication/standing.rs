@@ -11,7 +11,7 @@ pub struct Standing {
     /// The id and the offset of the last snapshot that the primary has begun to send.
     pub offered: Option<(ReplicationId, u64)>,
     /// The command at which replication has stopped, until this node has all data anew or is a primary.
-    pub stopped_by: Option<String>,
+    pub stopped_by: Option<commands::problems::Problem>,
 }
 
 /// The history in which a node that becomes a primary goes on.
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     fn stopped() -> Standing {
-        Standing { stopped_by: Some("FOO".to_owned()), ..Standing::default() }
+        Standing { stopped_by: Some(commands::problems::Problem::too_long(0)), ..Standing::default() }
     }
 
     #[test]

@@ -17,8 +17,11 @@ use apply::load::{Facts, Loader};
 use canary::{is_planted, Bug};
 use commands::facts::LoadFacts;
 use commands::indexing::Catalog;
+use commands::problems::{HIDDEN, REDACTED};
+use config::Config;
 use config::Id;
 use futures_lite::future::try_zip;
+use node::LoadError;
 use node::{FromControl, KeysHere, Loaded, MAX_STRING};
 use rdb::dump::{seal, COMMON_VERSION};
 use rdb::file::{write_function, Inspector, LeftOut, Unreadable};
@@ -180,7 +183,9 @@ impl Loading {
         match loaded {
             Ok(facts) => Ok(facts),
             Err(error) => match self.inspect(&file).await? {
-                (_, Some(why @ (Unreadable::Key { .. } | Unreadable::Module(_)))) => Err(explain(&why)),
+                (_, Some(why @ (Unreadable::Key { .. } | Unreadable::Module(_)))) => {
+                    Err(explain(&why, &self.env.config()))
+                }
                 _ => Err(error),
             },
         }
@@ -214,7 +219,11 @@ impl Loading {
         if let Some(left_out) = left_out {
             if !left_out.is_empty() {
                 self.has_skipped.set(true);
-                tracing::warn!("The file has data that this server does not know: {left_out}");
+                let text = match self.env.config().hides_user_data() && left_out.keys() > 0 {
+                    true => format!("{} {HIDDEN}", left_out.clone().with_keys_named(REDACTED)),
+                    false => left_out.to_string(),
+                };
+                tracing::warn!("The file has data that this server does not know: {text}");
             }
             loader = loader.leave_out(left_out);
         }
@@ -306,6 +315,7 @@ impl Loading {
             if let Some(loader) = &mut load.loader {
                 if !block.is_empty() {
                     if let Err(error) = loader.handle_bytes(block) {
+                        let error = describe(&error, &self.env.config());
                         load.error = Some(format!("{error}, at offset {} or before", loader.position()));
                     }
                 }
@@ -328,7 +338,7 @@ impl Loading {
         self.with_load(|load| {
             if let Some(loader) = &mut load.loader {
                 if let Err(error) = loader.handle_loaded(loaded) {
-                    load.error = Some(error.to_string());
+                    load.error = Some(describe(&error, &self.env.config()));
                 }
                 self.send_parts(loader);
             }
@@ -386,10 +396,30 @@ impl Loading {
 }
 
 /// Says why a file cannot be loaded, and the way out if there is one.
-pub fn explain(why: &Unreadable) -> String {
+pub fn explain(why: &Unreadable, config: &Config) -> String {
     match why {
         Unreadable::Key { .. } | Unreadable::Module(_) => {
-            format!("{why}. With 'rdb-unknown-types skip', everything else is loaded")
+            format!("{}. With 'rdb-unknown-types skip', everything else is loaded", shown(why, config))
+        }
+        _ => why.to_string(),
+    }
+}
+
+fn describe(error: &LoadError, config: &Config) -> String {
+    match error {
+        LoadError::Value(why) => shown(why, config),
+        _ => error.to_string(),
+    }
+}
+
+/// Returns a reason as the log may have it.
+fn shown(why: &Unreadable, config: &Config) -> String {
+    match why {
+        Unreadable::Key { database, what, .. } if config.hides_user_data() => {
+            format!(
+                "{} {HIDDEN}",
+                Unreadable::Key { database: *database, key: REDACTED.into(), what: what.clone() }
+            )
         }
         _ => why.to_string(),
     }

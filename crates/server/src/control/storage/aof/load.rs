@@ -179,6 +179,7 @@ impl Loading {
             applier.as_ref().filter(|_| positions.given > 0).map_or(facts.stream_db, Applier::db);
         if let Some((problems, first)) = applier.as_ref().map(Applier::problems).zip(first_skipped) {
             self.has_skipped.set(true);
+            let first = first.shown(&self.env.config());
             tracing::warn!(
                 "replay-errors is skip, so {} commands of {} are left out. The first: {first}",
                 problems.failed + problems.unknown,
@@ -200,7 +201,7 @@ impl Loading {
             return Err(format!(
                 "{}. If a database is missing, raise 'databases', or in a cluster 'cluster-databases'. Otherwise start the server \
                  that has written the AOF, and let it rewrite the AOF (BGREWRITEAOF). Or set 'replay-errors skip', which leaves such commands out",
-                positions.locate(problem)
+                positions.locate(problem).shown(&self.env.config())
             ));
         }
         if first_skipped.is_none() {
