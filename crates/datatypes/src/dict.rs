@@ -71,6 +71,10 @@ const JOINS_MOST: usize = 8;
 const HUGE: usize = 10 * BYTES_SPLIT;
 /// How many splits follow an insertion into such a bucket.
 const SPLITS_MOST: usize = 4;
+/// A bucket with more entries than this has room for only 4,000 more, because its offsets have 16 bits.
+const ENTRIES_URGENT: usize = 2048;
+/// How many splits follow an insertion into such a bucket: enough to divide 2^32 entries into buckets below that size in time.
+const SPLITS_URGENT: usize = 1024;
 /// After so many draws without an entry, a random entry is found by counting. Three draws are usual.
 const DRAWS_MOST: usize = 100;
 /// Bits of the hash that a cursor has.
@@ -472,9 +476,13 @@ impl Dict {
     fn grow(&mut self, address: usize) {
         if self.len > self.buckets * ENTRIES_SPLIT || self.used > self.buckets * BYTES_SPLIT {
             self.split();
-        } else if self.bucket(address).used() > HUGE && self.buckets < self.len * 8 {
-            for _ in 0..SPLITS_MOST {
-                self.split();
+        } else if self.bucket(address).used() > HUGE {
+            let (splits, most_buckets) = match self.bucket(address).count() > ENTRIES_URGENT {
+                true => (SPLITS_URGENT, (1 << PREFIX_BITS) / ENTRIES_URGENT),
+                false => (SPLITS_MOST, self.len * 8),
+            };
+            if self.buckets < most_buckets {
+                (0..splits).for_each(|_| self.split());
             }
         }
     }

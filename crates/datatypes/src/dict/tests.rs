@@ -133,6 +133,16 @@ fn filling_in_the_order_of_a_cursor_makes_no_huge_buckets() {
 }
 
 #[test]
+fn the_first_entries_of_a_cursor_over_hundreds_of_millions_overflow_no_bucket() {
+    let is_early = |key: &[u8; 4]| keyed_hash(5, key).trailing_zeros() >= 15;
+    let keys: Vec<[u8; 4]> = (0u32..).map(u32::to_le_bytes).filter(is_early).take(7000).collect();
+    let mut dict = Dict::new(5);
+    keys.iter().for_each(|key| assert!(dict.add(key, &[7; 200])));
+    dict.check_invariants();
+    assert!(keys.iter().all(|key| dict.get(key) == Some(&[7; 200][..])));
+}
+
+#[test]
 fn any_cursor_is_taken() {
     let mut dict = Dict::new(5);
     for n in 0..100u32 {
