@@ -2,6 +2,7 @@
 
 use crate::copies;
 use crate::draw::{Draw, Elements};
+use crate::scan::Scan;
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{
     Added, Conditions, LexBound, LexRange, Limits, NotANumber, ScoreRange, SortedSet,
@@ -100,13 +101,6 @@ impl Scores {
     }
 }
 
-/// A scan that goes on between other operations.
-struct Scan {
-    cursor: u64,
-    /// The members that have been in the set since the scan began, and that it has not shown.
-    owed: BTreeSet<Vec<u8>>,
-}
-
 struct Life {
     set: SortedSet,
     model: Model,
@@ -114,7 +108,7 @@ struct Life {
     members: Elements,
     /// The number of different members.
     pool: usize,
-    scan: Option<Scan>,
+    scan: Scan,
 }
 
 /// Plays one input.
@@ -127,7 +121,7 @@ pub fn check(input: &[u8]) {
     };
     let (members, pool) = (draw.elements(&THRESHOLDS), draw.pick(&[30, 200, 1000, 5000, 5000, 200_000]));
     let set = SortedSet::for_members(&members.get(0), draw.size(200), &limits);
-    let mut life = Life { set, model: Model::default(), limits, members, pool, scan: None };
+    let mut life = Life { set, model: Model::default(), limits, members, pool, scan: Scan::default() };
     while !draw.is_over() {
         match draw.below(12) {
             0..4 => life.put(draw),
@@ -180,9 +174,7 @@ impl Life {
 
     /// Removes a member from the model.
     fn forget(&mut self, member: &[u8]) -> Option<f64> {
-        if let Some(scan) = &mut self.scan {
-            scan.owed.remove(member);
-        }
+        self.scan.forget(member);
         self.model.remove(member)
     }
 
@@ -266,22 +258,12 @@ impl Life {
     }
 
     fn scan(&mut self, draw: &mut Draw) {
-        let scores = &self.model.scores;
-        let scan =
-            self.scan.get_or_insert_with(|| Scan { cursor: 0, owed: scores.keys().cloned().collect() });
-        let count = 1 + draw.size(1000);
-        for _ in 0..=draw.size(200) {
-            scan.cursor = self.set.as_ref().scan(scan.cursor, count, &mut |member, score| {
-                let member = member.to_bytes();
-                assert_eq!(scores.get(&*member), Some(&score));
-                scan.owed.remove(&*member);
-            });
-            if scan.cursor == 0 {
-                assert!(scan.owed.is_empty(), "the scan has missed {} members", scan.owed.len());
-                self.scan = None;
-                return;
-            }
-        }
+        self.scan.go_on(draw, self.model.scores.keys(), |cursor, count, shown| {
+            self.set.as_ref().scan(cursor, count, &mut |member, score| {
+                assert_eq!(self.model.scores.get(&*member.to_bytes()), Some(&score));
+                shown(&member.to_bytes());
+            })
+        });
     }
 
     fn sample(&mut self, draw: &mut Draw) {
