@@ -17,6 +17,7 @@ use crate::text::{self, Language, Punctuation, STOP_WORDS};
 use crate::value::Value;
 use crate::Family;
 use resp::Reply;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use synonyms::Synonyms;
 
@@ -188,24 +189,26 @@ impl Definition {
         if args.rest().is_empty() {
             return Err(Error::new("Fields arguments are missing"));
         }
+        let mut names: BTreeSet<Vec<u8>> = self.fields.iter().map(|field| field.name.clone()).collect();
+        let mut text_fields = self.text_fields().count();
         while !args.rest().is_empty() {
-            let text_fields = self.text_fields().count();
             let field = Field::parse(&mut args, self.source, family, text_fields)?;
-            if self.field(&field.name).is_some() {
+            if !names.insert(field.name.clone()) {
                 return Err(Error::new(format_args!("Duplicate field in schema - {}", shown(&field.name))));
             }
+            text_fields += usize::from(matches!(field.kind, Kind::Text { .. }));
             self.fields.push(field);
             FIELDS.check(self.fields.len())?;
         }
-        TEXT_FIELDS.check(self.text_fields().count())?;
+        TEXT_FIELDS.check(text_fields)?;
         self.within_limits()
     }
 
     /// Fails unless what is stored would be accepted again.
     fn within_limits(self) -> Result<Definition> {
-        let stored = self.arguments();
-        DEFINITION_BYTES.check(stored.iter().map(Vec::len).sum())?;
-        crate::limits::ARGUMENTS.check(stored.len())?;
+        let others = self.arguments_with(&Synonyms::default());
+        DEFINITION_BYTES.check(others.iter().map(Vec::len).sum::<usize>() + self.synonyms.bytes)?;
+        crate::limits::ARGUMENTS.check(others.len() + self.synonyms.arguments)?;
         Ok(self)
     }
 
@@ -238,6 +241,15 @@ impl Definition {
         args.take("SKIPINITIALSCAN");
         Arc::make_mut(&mut updated.synonyms).add(group, args.rest())?;
         updated.within_limits()
+    }
+
+    /// Returns the arguments of the one FT.SYNUPDATE that makes this definition of an `earlier` one, if there is such a command.
+    pub fn update_from(&self, earlier: &Definition) -> Option<Vec<Vec<u8>>> {
+        let [(group, terms)] = &self.synonyms.added_to(&earlier.synonyms)[..] else { return None };
+        // The first term may look like the option.
+        let args = [&[&self.name[..], group, b"SKIPINITIALSCAN"], &terms[..]].concat();
+        let is_enough = earlier.with_synonyms(args.iter().copied()).is_ok_and(|updated| updated == *self);
+        is_enough.then(|| args.into_iter().map(Vec::from).collect())
     }
 
     /// Writes the reply of FT.SYNDUMP.
@@ -292,6 +304,10 @@ impl Definition {
 
     /// Returns arguments that parse to an equal definition.
     pub fn arguments(&self) -> Vec<Vec<u8>> {
+        self.arguments_with(&self.synonyms)
+    }
+
+    fn arguments_with(&self, synonyms: &Synonyms) -> Vec<Vec<u8>> {
         let mut out = vec![self.name.clone(), "ON".into(), self.source.name().into()];
         for (option, list) in [("PREFIX", Some(&self.prefixes)), ("STOPWORDS", self.stop_words.as_ref())] {
             if let Some(list) = list {
@@ -315,7 +331,7 @@ impl Definition {
         out.extend(options.into_iter().filter_map(|(option, value)| Some([option.into(), value?])).flatten());
         out.extend(self.flags.iter().map(|&flag| flag.into()));
         out.extend(self.skips_initial_scan.then(|| "SKIPINITIALSCAN".into()));
-        self.synonyms.write_arguments(&mut out);
+        synonyms.write_arguments(&mut out);
         out.push("SCHEMA".into());
         self.fields.iter().for_each(|field| field.write_arguments(&mut out));
         out

@@ -29,5 +29,5 @@ pub(crate) use query::Reading;
 pub use query::{Ask, Cancel, Next, Query, Task, Told, Wave};
 pub(crate) use scope::has_all_slots;
 pub use scope::{Gaps, Scope};
-pub use things::{Changes, Kind, Thing};
+pub use things::{Changes, Kind, Meaning, Thing};
 pub use waves::Owners;

@@ -30,8 +30,9 @@ pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
     let command = args.from(order.command_at);
     let (catalog, deletes) =
         (cx.facts.node.definitions.catalog(), args.get(0).eq_ignore_ascii_case(b"ft._purge"));
-    let index =
-        catalog.named(command.get(1)).filter(|it| it.fingerprint == order.fingerprint && cx.session.db == 0);
+    let index = catalog
+        .named(command.get(1))
+        .filter(|it| it.fingerprint() == order.fingerprint && cx.session.db == 0);
     let index = index.ok_or_else(CommandError::other_definition)?;
     permit(cx, args, index.definition.prefixes(), deletes)?;
     let now_ms = cx.now.unix_ms();

@@ -67,11 +67,16 @@ pub(super) const DOCS: &[Doc] = &[
     doc("ft.search", "1.0.0", BY_MATCHES, "Returns the documents that match a query.").args(QUERY),
     doc("ft.syndump", "1.2.0", "O(N) for N terms.", "Returns each synonym of an index with its groups.")
         .args(&[INDEX]),
-    doc("ft.synupdate", "1.2.0", "O(N) for N terms of the index.", "Adds terms to a group of synonyms.")
-        .args(&[
-            INDEX,
-            string("group"),
-            token("skipinitialscan", "SKIPINITIALSCAN").optional(),
-            string("term").multiple(),
-        ]),
+    doc(
+        "ft.synupdate",
+        "1.2.0",
+        "O(log N) for each term, with N terms in the index.",
+        "Adds terms to a group of synonyms.",
+    )
+    .args(&[
+        INDEX,
+        string("group"),
+        token("skipinitialscan", "SKIPINITIALSCAN").optional(),
+        string("term").multiple(),
+    ]),
 ];

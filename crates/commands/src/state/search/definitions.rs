@@ -7,7 +7,7 @@ use super::things::Changes;
 use cluster::RoutingMap;
 use search::Definition;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// An index of the node.
 #[derive(Clone, Debug)]
@@ -18,8 +18,8 @@ pub struct Defined {
     pub origin: u64,
     /// What FT.CREATE, FT.ALTER and FT.SYNUPDATE have said. New synonyms leave the id as it is.
     pub definition: Arc<Definition>,
-    /// A number that is equal on nodes with this definition.
-    pub fingerprint: u64,
+    /// [`Defined::fingerprint`], once a query has needed it.
+    fingerprint: Arc<OnceLock<u64>>,
     /// Whether the keys that were there before it are indexed, too.
     pub scans: bool,
 }
@@ -27,7 +27,16 @@ pub struct Defined {
 impl Defined {
     /// Returns whether this is the same index, with the same synonyms.
     pub(crate) fn is_same(&self, other: &Defined) -> bool {
-        (self.id, self.fingerprint) == (other.id, other.fingerprint)
+        self.id == other.id && Arc::ptr_eq(&self.definition, &other.definition)
+    }
+
+    /// Returns a number that is equal on nodes with this definition.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        *self.fingerprint.get_or_init(|| {
+            let mut command = Vec::new();
+            resp::write_command(&mut command, self.definition.compared_arguments());
+            xxhash_rust::xxh3::xxh3_64(&command)
+        })
     }
 }
 
@@ -63,10 +72,7 @@ impl Catalog {
     /// Adds an index, or gives one another definition. An equal definition changes nothing.
     pub(crate) fn put(&mut self, definition: Definition, scans: bool) {
         if self.named(definition.name()).is_none_or(|old| *old.definition != definition) {
-            let name = definition.name().to_vec();
-            let mut command = Vec::new();
-            resp::write_command(&mut command, definition.compared_arguments());
-            let fingerprint = xxhash_rust::xxh3::xxh3_64(&command);
+            let (name, fingerprint) = (definition.name().to_vec(), Arc::default());
             if let Some(old) =
                 self.indexes.get_mut(&name).filter(|old| definition.indexes_like(&old.definition))
             {

@@ -270,7 +270,7 @@ impl Query {
         self.index.iter().for_each(|index| command[1] = index.definition.name());
         let subject = match &self.ask.task {
             Task::Series(selection, _) => selection.db.into(),
-            _ => self.index.as_ref().map_or(0, |index| index.fingerprint),
+            _ => self.index.as_ref().map_or(0, Defined::fingerprint),
         };
         self.old_nodes.iter().for_each(|node| owners.note_old(*node, now_ms));
         let request = |node, scope| {

@@ -4,6 +4,7 @@ use super::Catalog;
 use cluster::{NodeId, RoutingMap};
 use search::Definition;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// What a thing is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +28,25 @@ impl Kind {
 /// The kind and the name of a thing.
 pub type Thing = (Kind, Vec<u8>);
 
+/// What a thing is at one moment. Its words may be many, so they are made only for the ledger, and not on a core.
+#[derive(Debug)]
+pub enum Meaning {
+    /// The definition of an index.
+    Index(Arc<Definition>),
+    /// The name of the index that an alias stands for.
+    Alias(Vec<u8>),
+}
+
+impl Meaning {
+    /// Returns the words in the ledger.
+    pub fn into_words(self) -> Vec<Vec<u8>> {
+        match self {
+            Meaning::Index(definition) => definition.arguments(),
+            Meaning::Alias(index) => vec![index],
+        }
+    }
+}
+
 /// What clients have changed.
 #[derive(Debug, Default)]
 pub struct Changes {
@@ -36,8 +56,8 @@ pub struct Changes {
     pub owners: Vec<NodeId>,
     /// The slots whose keys they have flushed.
     pub flushed: slot::SlotSet,
-    /// The words of each changed thing, or `None` if it is removed.
-    pub things: BTreeMap<Thing, Option<Vec<Vec<u8>>>>,
+    /// The meaning of each changed thing, or `None` if it is removed.
+    pub things: BTreeMap<Thing, Option<Meaning>>,
 }
 
 impl Changes {
@@ -57,8 +77,8 @@ impl Changes {
             Kind::Alias => before.aliases().get(name) != after.aliases().get(name),
         };
         for thing in before.things().chain(after.things()).filter(differs) {
-            let words = after.words_of(&thing);
-            self.things.insert(thing, words);
+            let meaning = after.meaning_of(&thing);
+            self.things.insert(thing, meaning);
         }
     }
 }
@@ -71,10 +91,14 @@ impl Catalog {
     }
 
     /// Returns the words of a thing, if the catalog has it.
-    pub fn words_of(&self, (kind, name): &Thing) -> Option<Vec<Vec<u8>>> {
+    pub fn words_of(&self, thing: &Thing) -> Option<Vec<Vec<u8>>> {
+        self.meaning_of(thing).map(Meaning::into_words)
+    }
+
+    fn meaning_of(&self, (kind, name): &Thing) -> Option<Meaning> {
         match kind {
-            Kind::Index => self.named(name).map(|index| index.definition.arguments()),
-            Kind::Alias => self.aliases().get(name).map(|index| vec![index.clone()]),
+            Kind::Index => self.named(name).map(|index| Meaning::Index(Arc::clone(&index.definition))),
+            Kind::Alias => self.aliases().get(name).cloned().map(Meaning::Alias),
         }
     }
 
@@ -96,13 +120,37 @@ impl Catalog {
                 if wanted.name() != name {
                     return Err("it has two names".to_owned());
                 }
-                let is_new = self.named(&name).is_none_or(|index| *index.definition != wanted);
-                is_new.then(|| [&[b"FT.CREATE".into()], words].concat())
+                let old = self.named(&name).map(|index| &*index.definition);
+                // The cores, the AOF and the replicas get only the synonyms that are new.
+                match old.and_then(|old| wanted.update_from(old)) {
+                    Some(update) => Some([vec![b"FT.SYNUPDATE".into()], update].concat()),
+                    None => (old != Some(&wanted)).then(|| [&[b"FT.CREATE".into()], words].concat()),
+                }
             }
             (Kind::Alias, Some([index])) => {
                 self.named(index).map(|_| vec![b"FT.ALIASUPDATE".into(), name, index.clone()])
             }
             (Kind::Alias, Some(_)) => return Err("it does not name one index".to_owned()),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_node_gets_a_new_group_of_synonyms_alone() {
+        let split = |line: &str| Vec::from_iter(line.split(' ').map(Vec::from));
+        let mut catalog = Catalog::default();
+        let old = split("i SYNONYMS g 2 a b SCHEMA t TEXT");
+        catalog.put(Definition::parse(old.iter().map(Vec::as_slice)).expect("a definition"), true);
+        let command = |line| catalog.command_for(&(Kind::Index, b"i".into()), Some(&split(line)));
+        let update = split("FT.SYNUPDATE i g SKIPINITIALSCAN c");
+        assert_eq!(command("i SYNONYMS g 3 a b c SCHEMA t TEXT"), Ok(Some(update)));
+        assert_eq!(command("i SYNONYMS g 2 b a SCHEMA t TEXT"), Ok(None));
+        for other in ["i SYNONYMS g 2 a c SCHEMA t TEXT", "i SYNONYMS g 3 a b c SCHEMA u TEXT"] {
+            assert_eq!(command(other), Ok(Some(split(&format!("FT.CREATE {other}")))));
+        }
     }
 }

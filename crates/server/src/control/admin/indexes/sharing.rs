@@ -13,7 +13,7 @@
 use super::flushes;
 use crate::messages::Membership;
 use cluster::NodeId;
-use commands::indexing::{Catalog, Changes, Kind, Thing};
+use commands::indexing::{Catalog, Changes, Kind, Meaning, Thing};
 use ledger::{Book, Contents, Entry, Exchange, Ledger, Message};
 use resp::OwnedBatch;
 use std::collections::VecDeque;
@@ -89,7 +89,9 @@ impl Sharing {
             self.waiting.push_back((changes.version, self.ticks));
             self.owners = changes.owners;
             let stamp = self.ledger().next_stamp(now_ms);
-            let entry = |((kind, name), words): (Thing, _)| Entry::new(kind.name(), stamp, &name, words);
+            let entry = |((kind, name), meaning): (Thing, Option<Meaning>)| {
+                Entry::new(kind.name(), stamp, &name, meaning.map(Meaning::into_words))
+            };
             let entries =
                 changes.things.into_iter().map(entry).chain(flushes::entry(&changes.flushed, stamp));
             self.exchange.publish(&entries.collect::<Vec<_>>());
