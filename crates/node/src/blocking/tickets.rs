@@ -20,7 +20,8 @@
 //! 4. A command with keys on several cores gives its claim up and borrows all slots. Its key's other tickets wait until it
 //!    has been tried, so that the order stays.
 //! 5. Tickets go when the wait ends, wherever it ends: [`Tickets::leave_queues`].
-//! 6. A command may ask to be tried again at some time. Its keys are then looked at as if they had been touched.
+//! 6. A command may ask to be tried again at some time. Its keys are then looked at as if they had been touched. A read takes
+//!    nothing from other clients, so it is tried alone.
 //!
 //! Not here: running the command of a client that is served (`core/blocking.rs`).
 

@@ -12,6 +12,7 @@ use crate::message::{Batch, Claim, ClaimOutcome, Claimed, KeyWait, Message};
 use crate::replication::hand_over::end_of_wait;
 use crate::waits::Wait;
 use commands::blocking::has_read_all;
+use commands::table::Flags;
 use commands::CommandError;
 use slot::Slot;
 
@@ -80,8 +81,14 @@ impl Core {
             else {
                 continue;
             };
-            for (slot, key) in batch.wait.as_ref().map(|wait| wait.keys.clone()).unwrap_or_default() {
-                self.tickets().have_look(slot, key);
+            let row = self.engine.find(batch.commands.args(batch.next)).row;
+            if row.is_some_and(|(_, row)| row.flags.has(Flags::WRITE)) {
+                for (slot, key) in batch.wait.as_ref().map(|wait| wait.keys.clone()).unwrap_or_default() {
+                    self.tickets().have_look(slot, key);
+                }
+            } else if let Some(mut batch) = self.tickets().take_blocked(conn) {
+                batch.wait.iter_mut().for_each(|wait| wait.is_parked = false);
+                self.departures.push_back(batch);
             }
         }
     }
