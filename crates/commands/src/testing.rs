@@ -125,6 +125,12 @@ impl TestNode {
         self.facts.most_for_keys = Some(self.keyspace.own_memory().saturating_add_unsigned(bytes));
     }
 
+    /// Halves the limits of the node so often, as the simulator does.
+    pub fn shrink_limits(&mut self, halvings: u8) {
+        let scale = crate::state::facts::Scale { halvings };
+        self.facts.node = Arc::new(crate::state::facts::NodeFacts { scale, ..Default::default() });
+    }
+
     /// Moves the clock forward.
     pub fn sleep(&mut self, ms: u64) {
         self.now.unix_us += ms * 1000;
@@ -273,7 +279,8 @@ impl TestNode {
         })
     }
 
-    fn with_visit(&mut self, run: impl FnOnce(&mut Visit<'_>)) {
+    /// Gives `run` the core, as a tour does.
+    pub fn with_visit(&mut self, run: impl FnOnce(&mut Visit<'_>)) {
         let random = &mut self.random;
         run(&mut Visit {
             core: 0,

@@ -58,7 +58,7 @@ impl Keyspace {
     fn each_table(&self, mut f: impl FnMut(u16, Slot, &Table)) {
         for (db, database) in (0..).zip(&self.databases) {
             for (slot, table) in database.iter().flat_map(|database| database.slots.numbered()) {
-                if table.keys > 0 || self.next_labelled(db, slot, &[], None).is_some() {
+                if table.keys > 0 || self.labelled(db, slot).is_some() {
                     f(db, slot, table);
                 }
             }
@@ -85,8 +85,7 @@ impl Keyspace {
             decompressed.clear();
         });
         assert_eq!((table.volatile, table.partly), (volatile, partly));
-        let next = |after| self.next_labelled(db, slot, &[], after);
-        let indexed = std::iter::successors(next(None), |&label| next(Some(label)));
+        let indexed = self.labelled(db, slot).into_iter().flatten().copied();
         assert!(indexed.eq(labels), "the index has other labels than the values");
     }
 }

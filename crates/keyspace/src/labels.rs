@@ -3,6 +3,10 @@
 //! Each slot of a database has its own index, which travels with its table. The index has only hashes, so the reader checks the labels
 //! of what it finds. A value counts the memory of its entries as its own.
 
+mod walk;
+
+pub use walk::{LabelWalk, Walked};
+
 use crate::database::{GROUP, GROUPS};
 use crate::entry::Entry;
 use crate::keyspace::Keyspace;
@@ -12,7 +16,6 @@ use crate::value::{ValueRef, ValueType};
 use datatypes::extension::{ExtensionRef, Label};
 use slot::Slot;
 use std::collections::BTreeSet;
-use std::ops::Bound;
 
 /// The summary of a slot with at most so many entries is made anew when it loses one.
 const FEW: usize = 128;
@@ -32,8 +35,8 @@ impl Term {
     }
 }
 
-/// A label of a key: its term, and the hash of the key. A walk over a slot's index goes on behind one.
-pub type Labelled = (Term, u64);
+/// A label of a key: its term, and the hash of the key.
+pub(crate) type Labelled = (Term, u64);
 
 /// The index of one slot.
 #[derive(Default)]
@@ -98,52 +101,10 @@ impl Keyspace {
         Term::of(self.setup().hash_seed, name, value)
     }
 
-    /// Returns the first slot of a slice, from a number on, that may have a term of each list in a database. Without any list, all
-    /// slots with labels count.
-    pub fn next_labelled_slot(&self, db: u16, slice: u8, from: u16, lists: &[Vec<Term>]) -> Option<Slot> {
-        let groups = &self.databases.get(usize::from(db))?.as_ref()?.labels.0;
-        let is_wanted = |labels: &SlotLabels| {
-            !labels.entries.is_empty()
-                && lists.iter().all(|terms| terms.iter().any(|&term| labels.may_have(term)))
-        };
-        slot::rows_of(slice, self.setup().cores).find_map(|first| {
-            let numbered = (first.get()..).zip(groups[first.index() / GROUP].as_ref()?.iter());
-            let mut coming = numbered.skip(from.saturating_sub(first.get()).into());
-            coming.find(|(_, labels)| is_wanted(labels)).and_then(|(number, _)| Slot::new(number))
-        })
-    }
-
-    /// Returns the next label in a slot that has one of these terms, which ascend, or any term if there is none.
-    pub fn next_labelled(
-        &self,
-        db: u16,
-        slot: Slot,
-        terms: &[Term],
-        after: Option<Labelled>,
-    ) -> Option<Labelled> {
+    /// Returns the index of a slot in a database, unless it is empty.
+    pub(crate) fn labelled(&self, db: u16, slot: Slot) -> Option<&BTreeSet<Labelled>> {
         let entries = &self.databases.get(usize::from(db))?.as_ref()?.labels.of(slot)?.entries;
-        let mut from = after.map_or(Bound::Unbounded, Bound::Excluded);
-        loop {
-            let next = *entries.range((from, Bound::Unbounded)).next()?;
-            match terms.binary_search(&next.0) {
-                Err(at) if !terms.is_empty() => from = Bound::Included((*terms.get(at)?, 0)),
-                _ => return Some(next),
-            }
-        }
-    }
-
-    /// Returns the key that a label belongs to, expired or not.
-    pub fn labelled_entry(&self, db: u16, slot: Slot, (_, of_key): Labelled) -> Option<Entry<'_>> {
-        let (seed, prefix) =
-            (self.setup().hash_seed, crate::Cursor::of(Place { slot, hash: of_key }).prefix());
-        let mut found = None;
-        self.databases.get(usize::from(db))?.as_ref()?.slots[slot.index()].walk(
-            &|key| hash(seed, key),
-            prefix,
-            1,
-            |hash, record| found = found.or((hash == of_key).then_some(record)),
-        );
-        found.map(|record| self.entry(record))
+        (!entries.is_empty()).then_some(entries)
     }
 
     /// Adds the labels of a value that is stored, or removes those of one that is about to leave.

@@ -58,7 +58,7 @@ pub use expire::{ExpiryPlace, Gone};
 pub use keyspace::{
     follow_swap, Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched,
 };
-pub use labels::{Labelled, Term};
+pub use labels::{LabelWalk, Term, Walked};
 pub use lend::{LentKeys, LentSlot};
 pub use memory::NodeMemory;
 pub use notes::{Note, Noted};

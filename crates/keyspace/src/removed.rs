@@ -215,11 +215,11 @@ mod tests {
         store(&mut keys);
         assert_eq!(keys.read_removed(&mut table, 10, |_| false, |_| true).len(), 1);
         keys.free_table(table);
-        assert!(keys.next_labelled(0, at.slot, &[], None).is_some());
+        assert!(keys.labelled(0, at.slot).is_some());
 
         keys.keep_removed();
         let victims = Victims { worth: Worth::Chance, only_volatile: false };
         keys.evict(victims, 0, Demand { bytes: 1, steps: 1000, bar: 0 }, |_| true, |_, _| ());
-        assert_eq!((keys.take_removed().keys.len(), keys.next_labelled(0, at.slot, &[], None)), (1, None));
+        assert_eq!((keys.take_removed().keys.len(), keys.labelled(0, at.slot)), (1, None));
     }
 }

@@ -27,6 +27,9 @@ pub const SPLICE_FROM: usize = 16 * 1024;
 const AROUND_STRING: usize = 8;
 const LONGEST_DOUBLE: usize = 24;
 
+/// [`Reply::write_within`] measures a reply that has more bytes before it makes it.
+const UNMEASURED: usize = 16 << 20;
+
 /// The version of the protocol that a client uses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
@@ -499,6 +502,32 @@ impl Reply {
         Some(needed)
     }
 
+    /// Lets `write` append up to `most` bytes. Returns `Ok(false)` if they are more, or if there is no memory for them. Then, and
+    /// after an error, nothing is appended. `write` runs twice for a long reply, whose first try is cut and only measured.
+    pub fn write_within<E>(
+        &mut self,
+        most: usize,
+        mut write: impl FnMut(&mut Reply) -> Result<(), E>,
+    ) -> Result<bool, E> {
+        let (mark, len, outer, left_out) = (self.mark(), self.len(), self.most, self.left_out);
+        self.most = outer.min(mark.bytes + most.min(UNMEASURED));
+        let result = write(self);
+        let (needed, is_cut) = (self.len() - len, self.left_out > left_out);
+        self.most = outer;
+        // A reply that also exceeds the caller's cut is measured for the caller.
+        if result.is_ok() && needed <= most && (!is_cut || mark.bytes + needed > outer) {
+            return Ok(true);
+        }
+        self.spliced -= std::mem::replace(&mut self.left_out, left_out) - left_out;
+        self.discard_from(mark);
+        result?;
+        // The measure is rough, and a buffer that grows by itself doubles.
+        if needed > most || !self.try_grow_to(mark.bytes + needed + needed / 64) {
+            return Ok(false);
+        }
+        write(self).inspect_err(|_| self.discard_from(mark)).map(|()| true)
+    }
+
     /// Removes everything that was written since the mark, and gives its memory back.
     #[cold]
     pub fn discard_from(&mut self, mark: Mark) {
@@ -763,6 +792,24 @@ fn pieces<'a>(bytes: &'a [u8], splices: &'a [Splice]) -> impl Iterator<Item = &'
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn a_write_within_a_limit_is_whole_or_absent_and_measured_for_a_cut_around_it() {
+        let write = |reply: &mut Reply| {
+            (0..10).for_each(|_| reply.bulk(&[b'x'; 100]));
+            Ok::<(), ()>(())
+        };
+        let mut reply = Reply::default();
+        assert_eq!((reply.write_within(1000, write), reply.len()), (Ok(false), 0));
+        assert_eq!((reply.write_within(1000, |reply| write(reply).and(Err(()))), reply.len()), (Err(()), 0));
+        assert_eq!((reply.write_within(1080, write), reply.to_vec().len()), (Ok(true), 1080));
+        for (most, needed) in [(2000, Some(1080)), (1000, None)] {
+            let mark = reply.mark();
+            reply.cut_after(300);
+            assert_eq!(reply.write_within(most, write), Ok(needed.is_some()));
+            assert_eq!((reply.end_cut(mark), reply.len()), (needed, 1080));
+        }
+    }
 
     #[test]
     fn a_reply_that_is_cut_is_removed_and_measured() {

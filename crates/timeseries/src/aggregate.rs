@@ -137,14 +137,6 @@ impl Summary {
         self.count += 1;
     }
 
-    /// Returns the value of samples that have one time, and belong to several series.
-    pub fn reduced(&self, aggregator: Aggregator) -> f64 {
-        match aggregator {
-            Aggregator::Sum if self.count == 0 => f64::NAN,
-            _ => self.value(aggregator, Frame::default()),
-        }
-    }
-
     /// Returns whether there is a sample that an aggregator looks at.
     pub(crate) fn has_any(&self, aggregator: Aggregator) -> bool {
         self.count > 0 || self.nans > 0 && matches!(aggregator, Aggregator::CountNan | Aggregator::CountAll)

@@ -7,6 +7,34 @@
 
 use datatypes::extension::Label;
 
+/// Up to so many names are looked for among labels without sorting these.
+const FEW: usize = 16;
+
+/// The labels of a series, in which names are looked up. Of labels with the same name, the first one counts.
+pub struct ByName<'a, T> {
+    labels: &'a [(T, T)],
+    /// The labels in the order of their names, if many are looked up.
+    sorted: Option<Vec<&'a (T, T)>>,
+}
+
+impl<'a, T: AsRef<[u8]>> ByName<'a, T> {
+    /// Prepares the look-up of so many names.
+    pub fn new(labels: &'a [(T, T)], names: usize) -> ByName<'a, T> {
+        let mut sorted = (names.min(labels.len()) > FEW).then(|| Vec::from_iter(labels));
+        sorted.iter_mut().for_each(|all| all.sort_by(|one, other| one.0.as_ref().cmp(other.0.as_ref())));
+        ByName { labels, sorted }
+    }
+
+    /// Returns the value of a label.
+    pub fn get(&self, name: &[u8]) -> Option<&'a [u8]> {
+        let label = match &self.sorted {
+            Some(sorted) => *sorted.get(sorted.partition_point(|label| label.0.as_ref() < name))?,
+            None => self.labels.iter().find(|label| label.0.as_ref() == name)?,
+        };
+        (label.0.as_ref() == name).then(|| label.1.as_ref())
+    }
+}
+
 /// Why expressions are no filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BadFilter {
@@ -50,9 +78,10 @@ impl Condition {
         (!label.is_empty()).then(|| Condition { label: label.to_vec(), values, is_negated })
     }
 
-    fn holds(&self, labels: &[Label]) -> bool {
-        let is_listed = match labels.iter().find(|(name, _)| **name == *self.label) {
-            Some((_, value)) => self.values.binary_search_by(|listed| listed[..].cmp(value)).is_ok(),
+    /// Returns whether the condition holds for a series whose label has this value.
+    fn holds(&self, value: Option<&[u8]>) -> bool {
+        let is_listed = match value {
+            Some(value) => self.values.binary_search_by(|listed| listed[..].cmp(value)).is_ok(),
             None => self.values.is_empty(),
         };
         is_listed != self.is_negated
@@ -76,13 +105,27 @@ impl Filter {
 
     /// Returns whether a series with these labels is chosen.
     pub fn matches(&self, labels: &[Label]) -> bool {
-        self.0.iter().all(|condition| condition.holds(labels))
+        let labels = ByName::new(labels, self.0.len());
+        self.0.iter().all(|condition| condition.holds(labels.get(&condition.label)))
+    }
+
+    /// Returns the number of expressions.
+    pub fn expressions(&self) -> usize {
+        self.0.len()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_first_label_of_a_name_counts_among_few_and_among_many() {
+        let labels = Vec::from_iter((0..100).rev().map(|at| ((at % 50).to_string(), at.to_string())));
+        for labels in [1, 100].map(|names| ByName::new(&labels, names)) {
+            assert_eq!([&b"7"[..], b"50", b"z"].map(|name| labels.get(name)), [Some(&b"57"[..]), None, None]);
+        }
+    }
 
     #[test]
     fn each_form_chooses_what_it_says() {

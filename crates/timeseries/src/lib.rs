@@ -13,13 +13,15 @@ mod fields;
 mod filter;
 mod load;
 mod range;
+mod reduce;
 mod rule;
 mod series;
 
 pub use aggregate::{Aggregator, Buckets, Summary};
 pub use fields::KIND;
-pub use filter::{BadFilter, Filter};
+pub use filter::{BadFilter, ByName, Filter};
 pub use range::{Aggregation, Range, Stamp, TooManyEmpty, MOST_EMPTY};
+pub use reduce::{Reducer, Tally};
 pub use rule::{Change, Compacted, Rule};
 pub use series::{Added, ChunkFigures, Options, Policy, Refused, Series};
 

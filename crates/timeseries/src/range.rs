@@ -2,6 +2,7 @@
 
 use crate::aggregate::{Aggregator, Buckets, Frame, Summary};
 use crate::{Sample, Series, LATEST_TIME};
+use std::ops::RangeInclusive;
 
 /// A query gives rows for so many empty buckets of a series at most.
 pub const MOST_EMPTY: usize = 1_000_000;
@@ -54,7 +55,7 @@ pub struct Range {
 }
 
 /// Gets the time and the values of a row.
-type Each<'a> = dyn FnMut(u64, &[f64]) + 'a;
+type Each<'a, R = ()> = dyn FnMut(u64, &[f64]) -> R + 'a;
 
 impl Range {
     /// The query of all samples.
@@ -80,22 +81,49 @@ impl Range {
         latest: Option<Sample>,
         each: &mut Each<'_>,
     ) -> Result<usize, TooManyEmpty> {
+        self.run_while(series, latest, &mut |time, values| {
+            each(time, values);
+            true
+        })
+    }
+
+    /// Does the same until `each` returns false. That row does not count.
+    pub fn run_while(
+        &self,
+        series: &Series,
+        latest: Option<Sample>,
+        each: &mut Each<'_, bool>,
+    ) -> Result<usize, TooManyEmpty> {
         let latest = latest.filter(|latest| series.last().is_none_or(|last| last.time < latest.time));
         let source = Source { series, latest, range: self };
         match &self.aggregation {
             Some(aggregation) => self.aggregate(source, aggregation, each),
             None => {
                 let samples = source.between(self.from, self.to, self.is_reverse).take(self.count);
-                Ok(samples.inspect(|sample| each(sample.time, &[sample.value])).count())
+                Ok(samples.take_while(|sample| each(sample.time, &[sample.value])).count())
             }
         }
+    }
+
+    /// Returns whether a series has at least so many samples from the first time on. Two chunks at most are decoded for that.
+    pub fn has_samples(&self, series: &Series, least: usize) -> bool {
+        let Some(first) = series.between(self.from, LATEST_TIME, false).next() else { return least == 0 };
+        let stored = |to| series.stored_between(first.time, to);
+        // The first chunk may also have earlier samples.
+        let edge = stored(first.time);
+        let Some(last) = least.checked_sub(stored(LATEST_TIME) - edge + 1) else { return true };
+        last < edge
+            && series
+                .between(first.time, LATEST_TIME, false)
+                .nth(last)
+                .is_some_and(|it| stored(it.time) == edge)
     }
 
     fn aggregate(
         &self,
         source: Source<'_>,
         how: &Aggregation,
-        each: &mut Each<'_>,
+        each: &mut Each<'_, bool>,
     ) -> Result<usize, TooManyEmpty> {
         let Aggregation { aggregators, buckets, stamp, shows_empty } = how;
         let (Some(first), Some(last)) =
@@ -104,6 +132,11 @@ impl Range {
             return Ok(0);
         };
         let span = self.from.max(first.time)..=self.to.min(last.time);
+        let spanned = (span.end().saturating_sub(*span.start()) / buckets.duration).min(self.count as u64);
+        let excess = spanned.saturating_sub(MOST_EMPTY as u64 + 1);
+        if *shows_empty && excess > 0 && excess > source.series.stored_between(self.from, self.to) as u64 {
+            return Err(TooManyEmpty);
+        }
         let mut samples = source.between(self.from, self.to, self.is_reverse).peekable();
         let looks_around =
             aggregators.iter().any(|&it| it == Aggregator::Twa || it == Aggregator::Last && *shows_empty);
@@ -141,7 +174,9 @@ impl Range {
                 Stamp::Middle => bucket.end.saturating_sub(buckets.duration.div_ceil(2)),
                 Stamp::End => bucket.end,
             };
-            each(time.min(LATEST_TIME), &values);
+            if !each(time.min(LATEST_TIME), &values) {
+                break;
+            }
             rows += 1;
         }
         Ok(rows)
@@ -157,19 +192,37 @@ struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    fn between(self, mut from: u64, mut to: u64, is_reverse: bool) -> impl Iterator<Item = Sample> + 'a {
+    fn between(self, from: u64, to: u64, is_reverse: bool) -> impl Iterator<Item = Sample> + 'a {
         let Range { times, values, .. } = self.range;
-        if let Some((first, last)) = times.as_ref().and_then(|times| times.first().zip(times.last())) {
-            (from, to) = (from.max(*first), to.min(*last));
-        }
+        let stored = match times {
+            Some(times) => self.near(times, from..=to, is_reverse),
+            None => self.series.between(from, to, is_reverse),
+        };
         let latest = self.latest.filter(|latest| (from..=to).contains(&latest.time));
         let (ahead, behind) = if is_reverse { (latest, None) } else { (None, latest) };
-        ahead.into_iter().chain(self.series.between(from, to, is_reverse)).chain(behind).filter(
-            move |sample| {
-                times.as_ref().is_none_or(|times| times.binary_search(&sample.time).is_ok())
-                    && values.is_none_or(|(least, most)| (least..=most).contains(&sample.value))
-            },
-        )
+        ahead.into_iter().chain(stored).chain(behind).filter(move |sample| {
+            times.as_ref().is_none_or(|times| times.binary_search(&sample.time).is_ok())
+                && values.is_none_or(|(least, most)| (least..=most).contains(&sample.value))
+        })
+    }
+
+    /// Returns samples of a span, among which are all at these times. The chunks between the times are not decoded.
+    fn near(
+        self,
+        times: &'a [u64],
+        span: RangeInclusive<u64>,
+        is_reverse: bool,
+    ) -> Box<dyn Iterator<Item = Sample> + 'a> {
+        let times = &times[times.partition_point(|time| time < span.start())..];
+        let times = &times[..times.partition_point(|time| time <= span.end())];
+        let series = self.series;
+        let runs = times
+            .chunk_by(move |&one, &next| series.stored_between(one, next) == series.stored_between(one, one));
+        let samples = move |run: &[u64]| series.between(run[0], run[run.len() - 1], is_reverse);
+        match is_reverse {
+            true => Box::new(runs.rev().flat_map(samples)),
+            false => Box::new(runs.flat_map(samples)),
+        }
     }
 }
 

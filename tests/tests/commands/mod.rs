@@ -21,6 +21,7 @@ mod queues;
 mod script_writes;
 mod scripting;
 pub mod search;
+mod series_queries;
 mod time_series;
 mod transactions;
 mod vector_sets;

@@ -11,12 +11,12 @@ use std::time::Duration;
 
 const PAIRS: usize = 12;
 
-fn call(client: &mut Client, line: &str) -> Value {
+pub(super) fn call(client: &mut Client, line: &str) -> Value {
     client.call(&args(line))
 }
 
 /// Returns the texts and numbers of a reply, with brackets around each list.
-fn flat(value: &Value) -> String {
+pub(super) fn flat(value: &Value) -> String {
     match value {
         Value::Integer(number) => number.to_string(),
         Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(flat)).join(" ")),
@@ -25,7 +25,7 @@ fn flat(value: &Value) -> String {
 }
 
 #[track_caller]
-fn check(client: &mut Client, line: &str, expected: &str) {
+pub(super) fn check(client: &mut Client, line: &str, expected: &str) {
     assert_eq!(flat(&call(client, line)), expected, "{line}");
 }
 

@@ -22,6 +22,7 @@ use crate::framework::patch::Changes;
 use crate::framework::table::{at, Categories, Command, Flags, Handler, KeySpec};
 use crate::framework::Exec;
 use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
+use crate::state::search::series::RESULT_BYTES;
 use arrays::{Array, Item, LAST_INDEX};
 use datatypes::extension::ExtensionRef;
 use resp::{Args, Reply};
@@ -110,6 +111,11 @@ fn indexes<'a>(
 /// Returns the two indexes behind the key.
 fn bounds(args: Args<'_>) -> Result<(u64, u64), ArrayError> {
     Ok((index(args.get(2))?, index(args.get(3))?))
+}
+
+/// Lets `write` write a list of elements, unless that is too long. If either fails, nothing is written.
+fn write_list(reply: &mut Reply, write: impl FnMut(&mut Reply) -> Result<(), ArrayError>) -> Outcome {
+    Ok(reply.write_within(RESULT_BYTES, write)?.then_some(()).ok_or(ArrayError::LongReply)?)
 }
 
 fn write_element(reply: &mut Reply, element: Option<Item<'_>>) {

@@ -1,4 +1,4 @@
-//! The errors of the commands on arrays. The texts are those of Redis 8.8, except for that about a complex expression.
+//! The errors of the commands on arrays. The texts are those of Redis 8.8, except for those about a complex expression and a long reply.
 
 use super::{fixed, CommandError};
 use arrays::grep::{BadExpression, EXPRESSION_MAX, PREDICATES_MAX};
@@ -23,6 +23,8 @@ pub(crate) enum ArrayError {
     Limit,
     /// ARGETRANGE asks for more indexes than this.
     LongRange(u64),
+    /// The elements of a reply are beyond its limit.
+    LongReply,
     /// AROP does not know the operation.
     Operation,
     /// AROP MATCH has no value, or several.
@@ -48,6 +50,7 @@ impl From<ArrayError> for CommandError {
             Count => fixed("ERR invalid COUNT"),
             Limit => fixed("ERR LIMIT must be positive"),
             LongRange(most) => made(format!("ERR range exceeds maximum of {most} items")),
+            LongReply => fixed("ERR the reply would take more than 512 MB, or more memory than the system has. Ask for fewer elements"),
             Operation => fixed("ERR unknown operation"),
             MatchWithoutValue => fixed("ERR MATCH requires a value argument"),
             ManyPredicates => made(format!("ERR too many predicates, maximum is {PREDICATES_MAX}")),

@@ -47,6 +47,16 @@ impl CommandError {
         fixed("NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter")
     }
 
+    /// The result of a read of series is beyond its limit, or an allocation for it has failed.
+    pub fn series_result_too_large() -> CommandError {
+        fixed("ERR TSDB: the result would take more than 512 MB, or more memory than the system has. Ask for fewer series, a shorter range or longer buckets")
+    }
+
+    /// A read of series needs more memory than is free.
+    pub fn series_need_memory() -> CommandError {
+        fixed("OOM The query needs more memory than 'maxmemory' leaves for it. Ask for fewer series, a shorter range or longer buckets")
+    }
+
     /// The other end of a rule may have moved to another node, key by key.
     pub fn linked_series_moves() -> CommandError {
         fixed("TRYAGAIN TSDB: the slot of a compaction rule is being migrated")

@@ -1,6 +1,6 @@
 //! The commands that read elements by their indexes, or figures of an array.
 
-use super::{array_of, bounds, index, indexes, write_element, Outcome};
+use super::{array_of, bounds, index, indexes, write_element, write_list, Outcome};
 use crate::error::{ArrayError, CommandError};
 use crate::framework::words::{is, write_double};
 use crate::framework::Exec;
@@ -20,9 +20,11 @@ pub(super) fn arget(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// ARMGET key index [index ...]
 pub(super) fn armget(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (array, indexes) = (array_of(cx, args)?, indexes(args, 2..args.len())?);
-    reply.array(args.len() - 2);
-    indexes.for_each(|index| write_element(reply, array.and_then(|array| array.get(index))));
-    Ok(())
+    write_list(reply, |reply| {
+        reply.array(args.len() - 2);
+        indexes.clone().for_each(|index| write_element(reply, array.and_then(|array| array.get(index))));
+        Ok(())
+    })
 }
 
 /// Writes an element or a null for each index from `from` to `to`, in either direction.
@@ -45,9 +47,11 @@ pub(super) fn argetrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
     if from.abs_diff(to) >= RANGE_MAX {
         return Err(ArrayError::LongRange(RANGE_MAX).into());
     }
-    reply.array(from.abs_diff(to) as usize + 1);
-    write_places(reply, array, from, to);
-    Ok(())
+    write_list(reply, |reply| {
+        reply.array(from.abs_diff(to) as usize + 1);
+        write_places(reply, array, from, to);
+        Ok(())
+    })
 }
 
 /// `ARLASTITEMS key count [REV]`: what stands at the indexes before the cursor.
@@ -63,13 +67,15 @@ pub(super) fn arlastitems(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outco
         _ => return Err(CommandError::WrongArity("arlastitems")),
     };
     let array = array_of(cx, args)?;
-    reply.array(array.map_or(0, |array| count.min(array.count()) as usize));
-    let ranges = array.into_iter().flat_map(|array| array.last_places(count));
-    match is_reversed {
-        true => ranges.rev().for_each(|range| write_places(reply, array, *range.end(), *range.start())),
-        false => ranges.for_each(|range| write_places(reply, array, *range.start(), *range.end())),
-    }
-    Ok(())
+    write_list(reply, |reply| {
+        reply.array(array.map_or(0, |array| count.min(array.count()) as usize));
+        let ranges = array.into_iter().flat_map(|array| array.last_places(count));
+        match is_reversed {
+            true => ranges.rev().for_each(|range| write_places(reply, array, *range.end(), *range.start())),
+            false => ranges.for_each(|range| write_places(reply, array, *range.start(), *range.end())),
+        }
+        Ok(())
+    })
 }
 
 /// ARCOUNT key: the number of elements.

@@ -1,6 +1,6 @@
 //! The commands that look at the elements in a range, and pass over its empty indexes.
 
-use super::{array_of, bounds, index, write_element, Outcome};
+use super::{array_of, bounds, index, write_element, write_list, Outcome};
 use crate::error::{ArrayError, CommandError};
 use crate::framework::words::is;
 use crate::framework::Exec;
@@ -45,24 +45,21 @@ impl Listing {
         array: Option<&Array>,
         mut test: impl FnMut(Item<'_>) -> Result<bool, ArrayError>,
     ) -> Outcome {
-        let (mark, mut count, mut outcome) = (reply.mark(), 0, Ok(false));
-        let list = reply.begin_array();
-        if let Some(array) = array {
-            array.scan(self.from, self.to, |index, element| {
-                outcome = test(element);
-                if matches!(outcome, Ok(true)) {
-                    self.write_one(reply, index, element);
-                    count += 1;
-                }
-                outcome.is_ok() && count < self.limit
-            });
-        }
-        reply.end_array(list, count);
-        if let Err(error) = outcome {
-            reply.truncate(mark);
-            return Err(error.into());
-        }
-        Ok(())
+        write_list(reply, |reply| {
+            let (list, mut count, mut outcome) = (reply.begin_array(), 0, Ok(false));
+            if let Some(array) = array {
+                array.scan(self.from, self.to, |index, element| {
+                    outcome = test(element);
+                    if matches!(outcome, Ok(true)) {
+                        self.write_one(reply, index, element);
+                        count += 1;
+                    }
+                    outcome.is_ok() && count < self.limit
+                });
+            }
+            reply.end_array(list, count);
+            outcome.map(drop)
+        })
     }
 
     fn write_one(&self, reply: &mut Reply, index: u64, element: Item<'_>) {

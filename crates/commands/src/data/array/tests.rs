@@ -31,3 +31,12 @@ fn the_pieces_of_an_array_make_the_same_array() {
     assert_eq!(node.run_args(&["DUMP", "pieces"]), node.run_args(&["DUMP", "whole"]));
     node.check("ARCOUNT pieces", ":5002");
 }
+
+#[test]
+fn a_reply_that_is_too_long_is_refused() {
+    let mut node = TestNode::new();
+    node.run_args(&["ARSET", "a", "0", &"x".repeat(10 << 20)]);
+    let refusal = node.run(&format!("ARMGET a{}", " 0".repeat(52)));
+    assert!(refusal.starts_with("-ERR the reply would take more than 512 MB"), "{refusal}");
+    assert_eq!(node.run_args(&["ARMGET", "a", "0", "0"]).len(), 4 + 2 * ((10 << 20) + 13));
+}

@@ -7,8 +7,9 @@ use crate::error::CommandError;
 use crate::framework::rights::Call;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
+use crate::state::facts::NodeFacts;
 use crate::state::search::part::read_order;
-use crate::state::search::series::{Answer, Reader, Round};
+use crate::state::search::series::{Answer, Round};
 use crate::state::search::{has_all_slots, Query, Step, Task, Told};
 use crate::state::Session;
 use config::Config;
@@ -33,21 +34,23 @@ fn deadline(timeout_ms: u64, now_ms: u64) -> u64 {
 
 fn plan(
     args: Args<'_>,
-    session: &Session,
-    config: &Arc<Config>,
+    (session, config): (&Session, &Arc<Config>),
+    node: &NodeFacts,
     is_alone: bool,
     now_ms: u64,
 ) -> Outcome<Query> {
-    let reader =
-        Reader { config: Arc::clone(config), user: session.user, command: session.last_command.into() };
-    let answer = Answer::new(request::selection(args, session.db)?, reader, session.protocol, is_alone);
+    let mut selection = request::selection(args, session.db)?;
+    selection.set_reader(config, session.user, session.last_command.into());
+    selection.most_bytes = node.scale.of(selection.most_bytes);
+    let answer = Answer::new(selection, session.protocol, is_alone);
     Ok(Query::of_series(answer.task(), Some(answer), deadline(config.search_timeout(), now_ms)))
 }
 
 /// Returns the query of a client's command.
 pub(super) fn of_client(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
     let routing = cx.facts.routing.as_deref();
-    let query = plan(args, cx.session, cx.config, has_all_slots(routing), cx.now.unix_ms())?;
+    let query =
+        plan(args, (cx.session, cx.config), &cx.facts.node, has_all_slots(routing), cx.now.unix_ms())?;
     Ok(Some(query.of_all_shards(routing)))
 }
 
@@ -62,8 +65,9 @@ pub(super) fn of_node(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
     if user.is_some_and(|user| !user.reads_all_keys_in(&call) || !user.has_database(db.into())) {
         return Err(CommandError::series_not_permitted());
     }
-    let task =
-        Task::Series(Arc::new(request::selection(args.from(order.command_at), db)?), Arc::new(Round::First));
+    let mut selection = request::selection(args.from(order.command_at), db)?;
+    selection.reduces = order.reduces;
+    let task = Task::Series(Arc::new(selection), Arc::new(Round::First));
     let mut query = Query::of_series(task, None, deadline(order.timeout_ms, cx.now.unix_ms()));
     query.ask.scope = Some(Arc::new(order.scope));
     Ok(Some(query))
@@ -74,7 +78,7 @@ fn answer_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
         return;
     }
     let now_ms = visit.now.unix_ms();
-    let mut query = plan(args, visit.session, visit.config, true, now_ms);
+    let mut query = plan(args, (visit.session, visit.config), &visit.facts.node, true, now_ms);
     if let Ok(query) = &mut query {
         let (indexes, budget, keyspace) =
             (&mut visit.facts.indexes, &visit.facts.node.budget, &mut *visit.keyspace);
@@ -94,3 +98,6 @@ fn finish(_: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) 
     series.expect("a client has asked").write(reply);
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;

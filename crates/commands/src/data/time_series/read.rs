@@ -8,7 +8,7 @@ use crate::framework::blocking::{until_of_milliseconds, Timeout, Wait};
 use crate::framework::further::Outlook;
 use crate::framework::words::is;
 use crate::framework::Exec;
-use crate::state::search::series::{RowWriter, Rows};
+use crate::state::search::series::{fit, RowWriter, Rows, RESULT_BYTES};
 use crate::state::search::Held;
 use keyspace::ValueType;
 use resp::{Args, Reply};
@@ -63,11 +63,26 @@ fn series_at<'a>(
     Ok((existing(cx.keys.peek(&key))?, links::latest(&cx.keys, key.bytes)))
 }
 
-fn write_range(range: &Range, series: &Series, latest: Option<Sample>, reply: &mut Reply) -> Outcome {
-    let (before, rows, mut writer) = (reply.mark(), reply.begin_array(), RowWriter::default());
-    let count = range.run(series, latest, &mut |time, values| writer.write(time, values, reply));
+/// Writes the rows of a series, unless they take more than `most` bytes.
+fn write_range(
+    range: &Range,
+    (series, latest): (&Series, Option<Sample>),
+    most: usize,
+    reply: &mut Reply,
+) -> Outcome {
+    let (before, end, mut writer, mut fits) = (reply.mark(), reply.len() + most, RowWriter::default(), true);
+    let rows = reply.begin_array();
+    let count = range.run_while(series, latest, &mut |time, values| {
+        writer.write(time, values, reply);
+        fits = reply.len() <= end && RowWriter::make_room(1 + values.len(), reply);
+        fits
+    });
     reply.end_array(rows, count.unwrap_or(0));
-    Ok(count.map(drop).inspect_err(|_| reply.truncate(before))?)
+    if count.is_err() || !fits {
+        reply.discard_from(before);
+    }
+    count?;
+    fits.then_some(()).ok_or_else(CommandError::series_result_too_large)
 }
 
 /// `TS.GET key [LATEST]`
@@ -87,8 +102,8 @@ pub(super) fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// TS.RANGE and TS.REVRANGE key fromTimestamp toTimestamp [option ...]
 pub(super) fn range(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let request = Request::read(args, 2, 1)?;
-    let (series, latest) = series_at(cx, args, 1, request.wants_latest)?;
-    write_range(&request.ranges[0], series, latest, reply)
+    let most = cx.facts.node.scale.of(RESULT_BYTES);
+    write_range(&request.ranges[0], series_at(cx, args, 1, request.wants_latest)?, most, reply)
 }
 
 /// TS.NRANGE and TS.NREVRANGE numkeys key [key ...] fromTimestamp toTimestamp [option ...]
@@ -102,7 +117,10 @@ pub(super) fn nrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     for (at, range) in keys.zip(&ranges) {
         let budget = std::sync::Arc::clone(&cx.facts.node.budget);
         let (series, latest) = series_at(cx, args, at, wants_latest)?;
-        let rows = Rows::of(range, series, latest, &mut |more| held.fit(&budget, bytes + more))?;
+        let rows = Rows::of(range, series, latest, &mut |more| fit(&mut held, &budget, bytes + more))?;
+        if rows.len() > most_rows {
+            return Err(too_many_values());
+        }
         bytes += rows.memory();
         columns.push(rows);
     }
@@ -112,6 +130,15 @@ pub(super) fn nrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     while count < ranges[0].count {
         let times = columns.iter_mut().filter_map(|(rows, _)| Some(rows.peek()?.0));
         let Some(time) = (if ranges[0].is_reverse { times.max() } else { times.min() }) else { break };
+        if count == most_rows || !RowWriter::make_room(1 + width, reply) {
+            reply.end_array(rows, count);
+            reply.discard_from(before);
+            return Err(if count == most_rows {
+                too_many_values()
+            } else {
+                CommandError::series_result_too_large()
+            });
+        }
         if RowWriter::begin(2, time, reply) {
             reply.array(width);
         }
@@ -122,13 +149,13 @@ pub(super) fn nrange(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         count += 1;
     }
     reply.end_array(rows, count);
-    if count > most_rows {
-        reply.truncate(before);
-        return Err(CommandError::of_series(&format!(
-            "the reply would have more than {MOST_VALUES} values; use COUNT or a shorter range"
-        )));
-    }
     Ok(())
+}
+
+fn too_many_values() -> CommandError {
+    CommandError::of_series(&format!(
+        "the reply would have more than {MOST_VALUES} values; use COUNT or a shorter range"
+    ))
 }
 
 /// The option BLOCK of TS.READ.
@@ -170,6 +197,7 @@ fn read_options(args: Args<'_>, now_ms: u64) -> Outcome<(Option<Block>, usize)> 
 pub(super) fn read(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let (key, now_ms) = (cx.key(args, 1), cx.now.unix_ms());
     let (block, count) = read_options(args, now_ms)?;
+    let most = cx.facts.node.scale.of(RESULT_BYTES);
     let may_wait = !cx.session.in_exec && !cx.session.in_script;
     let series = cx.keys.find(&key).map(|entry| existing(Some(entry))).transpose()?;
     let last = series.and_then(Series::last);
@@ -182,15 +210,14 @@ pub(super) fn read(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         time => natural(time).ok_or_else(|| CommandError::of_series("invalid timestamp"))?,
     };
     let range = Range { from, count, ..Range::ALL };
-    let found = |least| series.map_or(0, |series| series.between(from, range.to, false).take(least).count());
     let waits = |block: &Block| {
         let is_over =
             block.until_ms.is_some_and(|until_ms| until_ms <= now_ms) || was_there && series.is_none();
-        may_wait && !is_over && found(block.least) < block.least
+        may_wait && !is_over && !series.is_some_and(|series| range.has_samples(series, block.least))
     };
     let Some(Block { at, until_ms, .. }) = block.filter(waits) else {
         match series {
-            Some(series) => write_range(&range, series, None, reply)?,
+            Some(series) => write_range(&range, (series, None), most, reply)?,
             None => reply.array(0),
         }
         return Ok(());

@@ -7,7 +7,7 @@ use crate::framework::words::is;
 use crate::state::search::series::{Selection, Shown, Wanted};
 use datatypes::sorted_set::parse_score;
 use resp::Args;
-use timeseries::{Aggregation, Aggregator, Buckets, Filter, Range, Stamp, LATEST_TIME};
+use timeseries::{Aggregation, Aggregator, Buckets, Filter, Range, Reducer, Stamp, LATEST_TIME};
 
 /// The most aggregators of one series, and the most words of a filter or a list of labels.
 const MOST_AGGREGATORS: usize = 16;
@@ -89,8 +89,10 @@ pub(super) struct Request {
     pub wants_latest: bool,
     filter: Option<Filter>,
     shown: Shown,
-    group: Option<(Vec<u8>, Aggregator)>,
+    group: Option<(Vec<u8>, Reducer)>,
     excludes_empty: bool,
+    /// The index of an argument that means nothing.
+    skipped: Option<usize>,
 }
 
 impl Request {
@@ -99,12 +101,11 @@ impl Request {
         let ends = args.try_get(at).zip(args.try_get(at + 1)).ok_or(CommandError::Syntax)?;
         let (from, to) = span(ends.0, ends.1)?;
         let is_reverse = args.get(0).to_ascii_lowercase().ends_with(b"revrange");
-        Request::with_options(
-            Range { from, to, is_reverse, ..Range::ALL },
-            Some(ends),
-            Words { args, at: at + 2 },
-            keys,
-        )
+        let mut words = Words { args, at: at + 2 };
+        // Grafana's data source sends the bucket of a panel also without an aggregation, and Redis skips it.
+        let skipped = words.next_if(|word| resp::parse_integer(word).is_some()).map(|_| at + 2);
+        let range = Range { from, to, is_reverse, ..Range::ALL };
+        Ok(Request { skipped, ..Request::with_options(range, Some(ends), words, keys)? })
     }
 
     /// `ends` are the arguments of the span, if the command has one.
@@ -114,9 +115,16 @@ impl Request {
         mut words: Words<'_>,
         keys: usize,
     ) -> Outcome<Request> {
-        let (ranges, filter, group) = Default::default();
-        let mut request =
-            Request { ranges, wants_latest: false, filter, shown: Shown::None, group, excludes_empty: false };
+        let (ranges, filter, group, skipped) = Default::default();
+        let mut request = Request {
+            ranges,
+            wants_latest: false,
+            filter,
+            shown: Shown::None,
+            group,
+            excludes_empty: false,
+            skipped,
+        };
         let (mut align, mut lists, mut duration_ms, mut stamp, mut shows_empty) =
             (None, Vec::new(), 0, Stamp::Start, false);
         while let Some(word) = words.next() {
@@ -173,10 +181,13 @@ impl Request {
         }
         self.shown = match is(option, "WITHLABELS") {
             true => Shown::All,
-            false => Shown::Selected(words.list()?.into_iter().map(<[u8]>::to_vec).collect()),
+            false => {
+                let names = words.list()?.into_iter().map(<[u8]>::to_vec);
+                Shown::Selected(names.clone().collect(), names.collect())
+            }
         };
         match &self.shown {
-            Shown::Selected(names) if names.is_empty() => {
+            Shown::Selected(names, _) if names.is_empty() => {
                 refuse("SELECT_LABELS should have at least 1 parameter")
             }
             _ => Ok(()),
@@ -226,19 +237,19 @@ fn read_align(word: &[u8], (from, to): (&[u8], &[u8]), range: &Range) -> Outcome
     }
 }
 
-fn read_group(words: &mut Words<'_>) -> Outcome<(Vec<u8>, Aggregator)> {
+fn read_group(words: &mut Words<'_>) -> Outcome<(Vec<u8>, Reducer)> {
     let label = words
         .next()
         .filter(|_| words.next_if(|word| is(word, "REDUCE")).is_some())
         .ok_or(CommandError::Syntax)?;
-    let reducer = words.next().and_then(Aggregator::named).filter(|reducer| !reducer.needs_times());
+    let reducer = words.next().and_then(Reducer::named);
     reducer.map_or_else(|| refuse("Invalid reducer type"), |reducer| Ok((label.to_vec(), reducer)))
 }
 
 /// Reads a command that chooses series of a database by their labels.
 pub(super) fn selection(args: Args<'_>, db: u16) -> Outcome<Selection> {
     let mut words = Words { args, at: 1 };
-    let plain = |filter, wanted| Selection { db, filter, wanted, shown: Shown::None, wants_latest: false };
+    let plain = |filter, wanted| Selection::new(db, filter, wanted);
     let request = match &args.get(0).to_ascii_lowercase()[..] {
         b"ts.mget" => Request::with_options(Range::ALL, None, words, 0)?,
         b"ts.mrange" | b"ts.mrevrange" => Request::read(args, 1, 0)?,
@@ -259,7 +270,7 @@ pub(super) fn selection(args: Args<'_>, db: u16) -> Outcome<Selection> {
         }
         _ => return Err(CommandError::unknown_order()),
     };
-    let Request { mut ranges, wants_latest, filter, shown, group, excludes_empty } = request;
+    let Request { mut ranges, wants_latest, filter, shown, group, excludes_empty, skipped } = request;
     let (filter, range) = (filter.map_or_else(|| refuse("missing FILTER argument"), Ok)?, ranges.remove(0));
     let wanted = match group {
         _ if is(args.get(0), "TS.MGET") => Wanted::Last,
@@ -268,7 +279,9 @@ pub(super) fn selection(args: Args<'_>, db: u16) -> Outcome<Selection> {
         Some((label, reducer)) => Wanted::Groups { range, label, reducer },
         None => Wanted::Rows { range, excludes_empty },
     };
-    Ok(Selection { db, filter, wanted, shown, wants_latest })
+    let mut selection = plain(filter, wanted);
+    (selection.shown, selection.wants_latest, selection.skipped) = (shown, wants_latest, skipped);
+    Ok(selection)
 }
 
 /// Reads a filter with which a command ends.

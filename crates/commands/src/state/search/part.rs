@@ -8,7 +8,8 @@
 //! Version 2 has a `round`, by which rows are ranked first and loaded later. Anything else is sent in version 1, which gives whole
 //! rows. That also serves for each round of a node that lacks version 2, since whole rows answer all that a round asks.
 //!
-//! TS._PART has the form of version 1, with a database in place of the fingerprint, and a command on time series.
+//! TS._PART has the form of version 1, with a database in place of the fingerprint, and a command on time series. Its task `reduce` asks for
+//! groups in place of the rows of each series. A node that lacks this task is asked with `run`.
 //!
 //! Slots are pairs of first and last, of two bytes each. `moving` has a slot and a node id for each. A key in `seen` has its length
 //! before it, in four bytes. Numbers are little-endian. An answer is a letter and what `search` has encoded.
@@ -34,6 +35,8 @@ pub(super) const MOST_BYTES: usize = 60 << 20;
 pub(crate) struct Order {
     /// Whether the terms are to be counted, and no request answered.
     pub counts: bool,
+    /// Whether the node is to reduce what it finds of time series.
+    pub reduces: bool,
     pub fingerprint: u64,
     /// 0 if there is none.
     pub timeout_ms: u64,
@@ -44,8 +47,17 @@ pub(crate) struct Order {
     pub command_at: usize,
 }
 
+/// Returns the name of the command that asks for a task.
+pub(super) fn name_of(task: &Task) -> &'static str {
+    match task {
+        Task::Delete => "FT._PURGE",
+        Task::Series(..) => "TS._PART",
+        _ => "FT._PART",
+    }
+}
+
 /// Returns the command that asks for a scope. `command` is that of the client, with the name of the index. A node that
-/// `is_old` knows only version 1.
+/// `is_old` knows only the first form of that command.
 pub(super) fn request(
     ask: &Ask,
     fingerprint: u64,
@@ -54,12 +66,12 @@ pub(super) fn request(
     is_old: bool,
     now_ms: u64,
 ) -> Vec<Vec<u8>> {
-    let name: &[u8] = match ask.task {
-        Task::Delete => b"FT._PURGE",
-        Task::Series(..) => b"TS._PART",
-        _ => b"FT._PART",
+    let name = name_of(&ask.task);
+    let task: &[u8] = match &ask.task {
+        Task::Statistics(_) => b"count",
+        Task::Series(selection, _) if selection.has_others_reduce() && !is_old => b"reduce",
+        _ => b"run",
     };
-    let task: &[u8] = if matches!(ask.task, Task::Statistics(_)) { b"count" } else { b"run" };
     let timeout_ms = if ask.until_ms == u64::MAX { 0 } else { ask.until_ms.saturating_sub(now_ms).max(1) };
     let mut statistics = Vec::new();
     if let Task::Run(_, Some(summed), _) = &ask.task {
@@ -84,7 +96,8 @@ pub(super) fn request(
 /// Reads what [`request`] has written. Returns `None` for anything else.
 pub(crate) fn read_order(args: Args<'_>) -> Option<Order> {
     let number = |at| std::str::from_utf8(args.get(at)).ok()?.parse().ok();
-    let counts = [&b"run"[..], b"count"].iter().position(|task| *task == args.get(2))? == 1;
+    let task = [&b"run"[..], b"count", b"reduce"].iter().position(|task| *task == args.get(2))?;
+    let (counts, reduces) = (task == 1, task == 2);
     let scope = Scope {
         slots: read_slots(args.get(5))?,
         coming: read_slots(args.get(6))?,
@@ -97,7 +110,7 @@ pub(crate) fn read_order(args: Args<'_>) -> Option<Order> {
         _ => return None,
     };
     let (fingerprint, timeout_ms) = (number(3)?, number(4)?);
-    let order = Order { counts, fingerprint, timeout_ms, scope, statistics, round, command_at };
+    let order = Order { counts, reduces, fingerprint, timeout_ms, scope, statistics, round, command_at };
     order.scope.coming.is_subset(&order.scope.slots).then_some(order)
 }
 
@@ -107,6 +120,10 @@ pub(crate) fn write_reply(told: &[Told], parts: Vec<Vec<u8>>, gaps: &Gaps, reply
     let mut fail = |error| write_reply(&[Told::Failed(error)], Vec::new(), &Gaps::default(), reply);
     if gaps.seen.len() > MOST_SEEN {
         return fail(CommandError::too_many_moving_matches());
+    }
+    let least = |told: &Told| if let Told::Series(finds) = told { finds.least_encoded() } else { 0 };
+    if told.iter().map(least).sum::<usize>() > MOST_BYTES {
+        return fail(CommandError::part_too_large());
     }
     let missed: SlotSet = gaps.missed.iter().copied().collect();
     let moving =
@@ -149,10 +166,7 @@ fn of_told(told: &Told) -> Vec<u8> {
             statistics.encode(&mut bytes);
         }
         Told::Parts(..) => unreachable!("parts are encoded in steps"),
-        Told::Series(finds) => {
-            bytes.push(b'T');
-            finds.encode(&mut bytes);
-        }
+        Told::Series(finds) => finds.encode(&mut bytes),
         Told::Deleted => bytes.push(b'D'),
         Told::Failed(error) => bytes.extend([b"E", &*error.text()].concat()),
         Told::Gone => unreachable!("the command begins anew"),
@@ -169,7 +183,9 @@ fn read_told(bytes: &[u8], task: &Task) -> Option<Told> {
         }
         ((b'S', rest), Task::Statistics(_)) => Told::Statistics(Statistics::decode(rest)?),
         ((b'P', rest), Task::Run(..)) => Told::Parts(vec![Part::decode(rest)?], Held::default()),
-        ((b'T', rest), Task::Series(selection, _)) => Told::Series(Box::new(Finds::decode(rest, selection)?)),
+        ((b'T' | b'G', _), Task::Series(selection, _)) => {
+            Told::Series(Box::new(Finds::decode(bytes, selection)?))
+        }
         ((b'D', []), Task::Delete) => Told::Deleted,
         ((b'E', text), _) => Told::Failed(CommandError::Bytes(text.to_vec())),
         _ => return None,
@@ -232,6 +248,7 @@ mod tests {
         let (statistics, round) = (None, Round::Whole);
         let order = Order {
             counts: false,
+            reduces: false,
             fingerprint: 77,
             timeout_ms: 500,
             scope,
@@ -271,6 +288,21 @@ mod tests {
             assert_eq!(words.join(&b' '), sample);
             let order = read_order(OwnedBatch::of(&words).args(0)).expect("an order");
             assert_eq!((order.round, order.command_at), (round, at));
+        }
+    }
+
+    #[test]
+    fn a_node_is_asked_to_reduce_series_unless_it_is_old() {
+        use super::super::series::{Round, Selection, Wanted};
+        let reducer = timeseries::Reducer::named(b"sum").expect("a reducer");
+        let wanted = Wanted::Groups { range: timeseries::Range::ALL, label: b"a".into(), reducer };
+        let task =
+            Task::Series(Arc::new(Selection::new(0, Default::default(), wanted)), Arc::new(Round::First));
+        let ask = Ask { index: 1, task, until_ms: u64::MAX, scope: None, cancel: Default::default() };
+        for (is_old, task) in [(false, "reduce"), (true, "run")] {
+            let words = request(&ask, 0, &Scope::default(), &[b"TS.MRANGE", b"-"], is_old, 0);
+            assert_eq!(words.join(&b' '), format!("TS._PART 1 {task} 0 0     TS.MRANGE -").as_bytes());
+            assert_eq!(read_order(OwnedBatch::of(&words).args(0)).expect("an order").reduces, !is_old);
         }
     }
 

@@ -8,6 +8,7 @@
 //!     FT._PART            the round that is asked for --> steps that encode the parts
 //!     FT.DROPINDEX DD     Delete
 //!     TS.MRANGE           Series --> steps of the answer (`series.rs`)
+//!     TS._PART            Series --> steps that join the groups of the cores
 //! ```
 //!
 //! The statistics of all slices are added before any scores a document, so that scores do not depend on the number of cores.
@@ -176,7 +177,7 @@ pub struct Query {
     pub(crate) gaps: Gaps,
     /// In a cluster, on the node of the client: the id of that node, and how far the round is.
     waves: Option<(NodeId, Box<Waves>)>,
-    /// The nodes that have refused version 2 of FT._PART.
+    /// The nodes that have refused the form in which they were asked.
     old_nodes: Vec<NodeId>,
     /// The answer for a client, and the number of the cursor that it is read from.
     pub(crate) reading: Option<Box<Reading>>,
@@ -269,12 +270,16 @@ impl Query {
         };
         self.index.iter().for_each(|index| command[1] = index.definition.name());
         let subject = match &self.ask.task {
-            Task::Series(selection, _) => selection.db.into(),
+            Task::Series(selection, _) => {
+                selection.skipped.into_iter().for_each(|at| _ = command.remove(at));
+                selection.db.into()
+            }
             _ => self.index.as_ref().map_or(0, Defined::fingerprint),
         };
-        self.old_nodes.iter().for_each(|node| owners.note_old(*node, now_ms));
+        let name = part::name_of(&self.ask.task);
+        self.old_nodes.iter().for_each(|node| owners.note_old(*node, name, now_ms));
         let request = |node, scope| {
-            let is_old = owners.is_old(node, now_ms);
+            let is_old = owners.is_old(node, name, now_ms);
             part::request(&self.ask, subject, &scope, &command, is_old, now_ms)
         };
         Wave { here, others: scopes.into_iter().map(|(node, scope)| (node, request(node, scope))).collect() }
@@ -313,8 +318,12 @@ impl Query {
             }
         };
         for one in &mut told {
-            let Told::Parts(parts, held) = one else { continue };
-            if let Err(error) = held.fit(buffers, parts.iter().map(Part::memory).sum()) {
+            let claimed = match one {
+                Told::Parts(parts, held) => held.fit(buffers, parts.iter().map(Part::memory).sum()),
+                Told::Series(finds) => finds.claim(buffers),
+                _ => Ok(()),
+            };
+            if let Err(error) = claimed {
                 *one = Told::Failed(error);
             }
         }
@@ -387,6 +396,13 @@ impl Query {
             self.ask.task = answer.task();
             return Ok(Next::Wave);
         }
+        if let Task::Series(selection, _) = &self.ask.task {
+            let finds = self.told.iter_mut().filter_map(|told| match told {
+                Told::Series(finds) => Some(&mut **finds),
+                _ => None,
+            });
+            return series::Finds::join_groups(finds, selection, buffers, budget);
+        }
         // The claims of the parts end here. The query's own takes their place behind the step.
         let has_parts = !self.told.is_empty();
         let of_told = |told| if let Told::Parts(parts, _) = told { parts } else { Vec::new() };
@@ -425,10 +441,9 @@ impl Query {
         }
         match &self.ask.task {
             _ if self.told.iter().any(|told| matches!(told, Told::Gone)) => Next::Again,
-            Task::Run(..) => Next::Step,
+            Task::Run(..) | Task::Series(..) => Next::Step,
             // The node that has asked leads the rounds.
             _ if self.ask.scope.is_some() => Next::Reply,
-            Task::Series(..) => Next::Step,
             Task::Statistics(_) => {
                 let mut sum = Statistics::default();
                 for told in self.told.drain(..) {

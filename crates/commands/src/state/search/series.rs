@@ -4,22 +4,41 @@
 //!     each slice: a walk over its labels --Finds--> the client's core: sorts, groups and writes, in steps
 //! ```
 //!
-//! LATEST needs the source of each compaction. If a job does not have one, a round asks the cores for those open buckets, and the first
-//! round is done again with them.
+//! 1. A job *reduces*: it joins the rows of each group of GROUPBY, and tells each name or value of TS.QUERYLABELS once. Another node
+//!    does so only if it is asked to.
+//! 2. Only the client's node knows the user. So other nodes name the key of each series, unless that user may read all.
+//! 3. LATEST needs the source of each compaction. If a job does not have one, a round asks the cores for those open buckets, and the
+//!    first round is done again with them.
 
 mod answer;
+mod finds;
+mod groups;
 mod rows;
 mod walk;
 
-pub(crate) use answer::{Answer, Reader};
+pub(crate) use answer::Answer;
+pub use finds::Finds;
 pub(crate) use rows::{write_labels, RowWriter, Rows};
 pub(super) use walk::Walk;
 
 use super::Held;
-use datatypes::extension::Label;
+use crate::error::CommandError;
+use crate::state::budget::Budget;
+use crate::state::key_reading::Reading;
+use acl::UserId;
+use config::Config;
+use finds::Found;
+use groups::{Groups, Reduction};
 use keyspace::{Entry, ValueRef};
-use std::collections::BTreeMap;
-use timeseries::{Aggregator, Filter, Range, Sample, Series};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
+use timeseries::{Filter, Range, Reducer, Sample, Series};
+
+/// The most bytes of the reply to a read of series or arrays, and of what a query holds for it.
+pub(crate) const RESULT_BYTES: usize = 512 << 20;
+/// So many bytes of keys and labels are copied for one unit of [`search::STEP`].
+const BYTES_A_UNIT: usize = 64;
 
 /// Returns the series that a key holds.
 pub(crate) fn series_of(entry: Entry<'_>) -> Option<&Series> {
@@ -29,14 +48,28 @@ pub(crate) fn series_of(entry: Entry<'_>) -> Option<&Series> {
     }
 }
 
+/// Claims so many bytes for a query. Fails if `maxmemory` leaves no room for them.
+pub(crate) fn fit(held: &mut Held, buffers: &Arc<Budget>, bytes: usize) -> Result<(), CommandError> {
+    held.fit(buffers, bytes).map_err(|_| CommandError::series_need_memory())
+}
+
 /// A command that chooses series.
 #[derive(Debug)]
 pub struct Selection {
     pub(crate) db: u16,
-    pub(crate) filter: Filter,
-    pub(crate) wanted: Wanted,
+    filter: Filter,
+    wanted: Wanted,
     pub(crate) shown: Shown,
     pub(crate) wants_latest: bool,
+    /// The index of an argument that means nothing. Other nodes do not get it, because some versions refuse it.
+    pub(crate) skipped: Option<usize>,
+    /// The client, unless another node has asked.
+    reader: Option<Reader>,
+    /// Rule 1.
+    pub(crate) reduces: bool,
+    /// The most bytes of the result, and those that the jobs of this node hold in the current round.
+    pub(crate) most_bytes: usize,
+    taken: AtomicUsize,
 }
 
 /// What a command wants of the series.
@@ -57,7 +90,7 @@ pub(crate) enum Wanted {
     Groups {
         range: Range,
         label: Vec<u8>,
-        reducer: Aggregator,
+        reducer: Reducer,
     },
 }
 
@@ -66,18 +99,100 @@ pub(crate) enum Wanted {
 pub(crate) enum Shown {
     None,
     All,
-    Selected(Vec<Vec<u8>>),
+    /// These names, in the order of the reply and as a set.
+    Selected(Vec<Vec<u8>>, BTreeSet<Vec<u8>>),
+}
+
+/// The client of a query.
+struct Reader {
+    config: Arc<Config>,
+    user: UserId,
+    /// The index of the command in the table.
+    command: usize,
+    reads_all: bool,
+}
+
+impl std::fmt::Debug for Reader {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.user.fmt(f)
+    }
 }
 
 impl Selection {
+    /// Returns a selection without options.
+    pub(crate) fn new(db: u16, filter: Filter, wanted: Wanted) -> Selection {
+        Selection {
+            db,
+            filter,
+            wanted,
+            shown: Shown::None,
+            wants_latest: false,
+            skipped: None,
+            reader: None,
+            reduces: true,
+            most_bytes: RESULT_BYTES,
+            taken: AtomicUsize::new(0),
+        }
+    }
+
+    /// Gives the selection the rights of a user for the command with this index in the table.
+    pub(crate) fn set_reader(&mut self, config: &Arc<Config>, user: UserId, command: usize) {
+        let any = Reading { command, db: self.db, key: b"" };
+        let reads_all =
+            config.users().get(user).map_or(user == UserId::NODE, |it| it.reads_all_keys_in(&any));
+        self.reader = Some(Reader { config: Arc::clone(config), user, command, reads_all });
+    }
+
+    /// Returns whether other nodes are asked to reduce (rules 1 and 2).
+    pub(super) fn has_others_reduce(&self) -> bool {
+        match self.wanted {
+            Wanted::Groups { .. } => true,
+            Wanted::Names | Wanted::Values(_) => self.reader.as_ref().is_some_and(|reader| reader.reads_all),
+            Wanted::Keys | Wanted::Last | Wanted::Rows { .. } => false,
+        }
+    }
+
+    /// Returns whether the reply shows a series. A list leaves out one that the user may not read, and a query for samples fails.
+    fn shows(&self, key: &[u8]) -> Result<bool, CommandError> {
+        let may_read = |Reader { config, user, command, reads_all }: &Reader| {
+            let reading = Reading { command: *command, db: self.db, key };
+            *reads_all || config.users().get(*user).is_some_and(|user| user.check(&reading).is_ok())
+        };
+        match self.wanted {
+            _ if self.reader.as_ref().is_none_or(may_read) => Ok(true),
+            Wanted::Keys | Wanted::Names | Wanted::Values(_) => Ok(false),
+            Wanted::Last | Wanted::Rows { .. } | Wanted::Groups { .. } => {
+                Err(CommandError::series_not_permitted())
+            }
+        }
+    }
+
     /// Returns whether the reply needs a label.
     fn needs(&self, name: &[u8]) -> bool {
         match (&self.wanted, &self.shown) {
             (Wanted::Values(label) | Wanted::Groups { label, .. }, _) => label == name,
             (Wanted::Names, _) | (_, Shown::All) => true,
-            (_, Shown::Selected(names)) => names.iter().any(|selected| selected == name),
+            (_, Shown::Selected(_, names)) => names.contains(name),
             (_, Shown::None) => false,
         }
+    }
+
+    fn reduction(&self) -> Option<Reduction<'_>> {
+        match &self.wanted {
+            Wanted::Groups { range, reducer, .. } => Some((range, *reducer)),
+            _ => None,
+        }
+    }
+
+    /// Fails if a result of so many bytes is too large.
+    fn check_size(&self, bytes: usize) -> Result<(), CommandError> {
+        (bytes <= self.most_bytes).then_some(()).ok_or_else(CommandError::series_result_too_large)
+    }
+
+    /// Counts so many bytes for a job, in place of those that it has `counted`. Fails if all jobs together hold too many.
+    fn count(&self, counted: &mut usize, bytes: usize) -> Result<(), CommandError> {
+        let more = bytes.wrapping_sub(std::mem::replace(counted, bytes));
+        self.check_size(self.taken.fetch_add(more, Ordering::Relaxed).wrapping_add(more))
     }
 }
 
@@ -97,101 +212,4 @@ pub enum Round {
     Open(Vec<Link>),
     /// They find the series again, and know those buckets by their destinations.
     Again(BTreeMap<Vec<u8>, Sample>),
-}
-
-/// What a reply needs of a series.
-#[derive(Debug, PartialEq)]
-struct Found {
-    key: Vec<u8>,
-    labels: Vec<Label>,
-    rows: Rows,
-}
-
-impl Found {
-    fn memory(&self) -> usize {
-        let labels = self.labels.iter().map(|(name, value)| size_of::<Label>() + name.len() + value.len());
-        size_of::<Found>() + self.key.len() + labels.sum::<usize>() + self.rows.memory()
-    }
-}
-
-/// The result of a job.
-#[derive(Debug, Default)]
-pub struct Finds {
-    found: Vec<Found>,
-    /// The rules whose sources the job does not have.
-    lacking: Vec<Link>,
-    /// The open buckets that were asked for, by their destinations.
-    open: Vec<(Vec<u8>, Sample)>,
-    held: Held,
-}
-
-fn put_text(text: &[u8], into: &mut Vec<u8>) {
-    into.extend((text.len() as u32).to_le_bytes());
-    into.extend(text);
-}
-
-fn take_count(bytes: &mut &[u8]) -> Option<usize> {
-    Some(u32::from_le_bytes(*bytes.split_off(..4)?.first_chunk()?) as usize)
-}
-
-fn take_text<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let length = take_count(bytes)?;
-    bytes.split_off(..length)
-}
-
-impl Finds {
-    /// Appends the series for another node: for each its key, the count of its labels, their names and values, and its times and its
-    /// values. A count has four bytes, and so has the length before each of the others. Numbers are little-endian.
-    pub(super) fn encode(&self, into: &mut Vec<u8>) {
-        for Found { key, labels, rows } in &self.found {
-            put_text(key, into);
-            into.extend((labels.len() as u32).to_le_bytes());
-            labels.iter().flat_map(|(name, value)| [name, value]).for_each(|text| put_text(text, into));
-            rows.to_bytes().iter().for_each(|bytes| put_text(bytes, into));
-        }
-    }
-
-    /// Reads what [`Finds::encode`] has written for this selection. Returns `None` for anything else.
-    pub(super) fn decode(mut bytes: &[u8], selection: &Selection) -> Option<Finds> {
-        let width = if let Wanted::Rows { range, .. } = &selection.wanted { range.width() } else { 1 };
-        let (mut found, bytes) = (Vec::new(), &mut bytes);
-        while !bytes.is_empty() {
-            let key = take_text(bytes)?.to_vec();
-            let labels =
-                (0..take_count(bytes)?).map(|_| Some((take_text(bytes)?.into(), take_text(bytes)?.into())));
-            let labels = labels.collect::<Option<_>>()?;
-            found.push(Found {
-                key,
-                labels,
-                rows: Rows::from_bytes(take_text(bytes)?, take_text(bytes)?, width)?,
-            });
-        }
-        Some(Finds { found, ..Finds::default() })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Nodes of other releases send and expect these bytes.
-    #[test]
-    fn the_form_for_other_nodes_is_kept() {
-        let sample = b"\x01\0\0\0k\x01\0\0\0\x01\0\0\0a\x01\0\0\0b\x08\0\0\0\x07\0\0\0\0\0\0\0\x08\0\0\0\0\0\0\0\0\0\xf8\x3f";
-        let selection = Selection {
-            db: 0,
-            filter: Filter::default(),
-            wanted: Wanted::Last,
-            shown: Shown::All,
-            wants_latest: false,
-        };
-        let finds = Finds::decode(sample, &selection).expect("it is read");
-        let (labels, rows) =
-            (vec![(b"a"[..].into(), b"b"[..].into())], Rows::of_one(Some(Sample { time: 7, value: 1.5 })));
-        assert_eq!(finds.found, [Found { key: b"k".into(), labels, rows }]);
-        let mut bytes = Vec::new();
-        finds.encode(&mut bytes);
-        assert_eq!(bytes, sample);
-        assert!((1..sample.len()).all(|cut| Finds::decode(&sample[..cut], &selection).is_none()));
-    }
 }

@@ -1,7 +1,7 @@
 //! Asks any node of a cluster for the documents of all shards, while slots move and primaries change.
 //!
 //! 1. During a move or a planned failover, a query has each lasting document exactly once. After a crash it may fail instead.
-//!    So has a cursor that is open while a slot moves.
+//!    So has a cursor that is open while a slot moves. The sum of the lasting time series has each of them once.
 //! 2. A client finds what it has just written, and can use an index at any primary as soon as another one has made it.
 //! 3. After any faults, all nodes have the same indexes, and a query has exactly the keys that a scan of the primaries finds.
 
@@ -15,12 +15,13 @@ use runtime::simulated::Crash;
 /// The hash tags of the keys, which belong to different shards.
 const HASH_TAGS: [&str; 4] = ["{a}", "{b}", "{c}", "{d}"];
 const LASTING: usize = 32;
-const QUERIES: [&str; 5] = [
+const QUERIES: [&str; 6] = [
     "FT.SEARCH i @tag:{lasting} NOCONTENT LIMIT 0 100",
     "FT.SEARCH i rock NOCONTENT LIMIT 0 100",
     "FT.SEARCH i @tag:{lasting} LIMIT 0 0",
     "FT.AGGREGATE i @tag:{lasting} GROUPBY 0 REDUCE COUNT 0 AS all",
     "FT.SEARCH i rock RETURN 1 text LIMIT 5 20",
+    "TS.MRANGE - + FILTER kind=lasting GROUPBY kind REDUCE sum",
 ];
 
 fn lasting() -> Vec<String> {
@@ -40,6 +41,12 @@ fn is_right(query: &str, answer: &Answer) -> bool {
             let hit = |key: &String| [text(key), Answer::Array(vec![text("text"), text("rock")])];
             let hits = lasting()[5..25].iter().flat_map(hit).collect();
             *answer == Answer::Array([vec![Answer::Integer(LASTING as i64)], hits].concat())
+        }
+        _ if query == QUERIES[5] => {
+            let row = |time| Answer::Array(vec![Answer::Integer(time), Answer::Status(LASTING.to_string())]);
+            let group =
+                vec![text("kind=lasting"), Answer::Array(Vec::new()), Answer::Array(vec![row(1), row(2)])];
+            *answer == Answer::Array(vec![Answer::Array(group)])
         }
         _ => found(answer) == Ok(lasting()),
     }
@@ -95,6 +102,9 @@ impl Fleet {
         }
         for key in lasting() {
             self.line_at_owner(&format!("HSET {key} tag lasting text rock"))?;
+            for time in 1..=2 {
+                self.line_at_owner(&format!("TS.ADD s{key} {time} 1 ON_DUPLICATE last LABELS kind lasting"))?;
+            }
         }
         for step in 0..20 {
             let write = self.random_write(&format!("d:{}", HASH_TAGS[self.random(4) as usize]));
@@ -115,7 +125,7 @@ impl Fleet {
 
     fn begin_queries(&mut self, count: usize) -> Vec<Asker> {
         let begin = |host: usize| {
-            let queries: Vec<&str> = (0..count).map(|_| QUERIES[self.random(5) as usize]).collect();
+            let queries: Vec<&str> = (0..count).map(|_| QUERIES[self.random(6) as usize]).collect();
             let mut connection = Connection::open(&self.world, None, self.hosts[host].address())?;
             connection.send_all(
                 queries.iter().map(|line| words(line)).collect::<Vec<_>>().iter().map(Vec::as_slice),
@@ -232,10 +242,11 @@ impl Fleet {
             self.make_or_end_a_fault();
             for _ in 0..6 {
                 let (host, name) = (self.any_host(), self.random(3));
-                let line = match self.random(5) {
+                let line = match self.random(7) {
                     0 => format!("FT.DROPINDEX x{name}"),
                     1 => format!("FT.ALTER x{name} SCHEMA ADD f{round}_{step} TAG"),
                     2 => format!("FT.ALIASUPDATE alias x{name}"),
+                    3 | 4 => format!("FT.SYNUPDATE x{name} g{step} t{round} t{host}"),
                     _ => format!("FT.CREATE x{name} PREFIX 1 d: SCHEMA tag TAG made{host} TAG"),
                 };
                 if self.hosts[host].is_up() {

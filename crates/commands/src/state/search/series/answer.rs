@@ -1,55 +1,47 @@
 //! The reply of a query, which is made in steps on the client's core.
 
-use super::{write_labels, Finds, Found, Round, RowWriter, Selection, Shown, Wanted};
+use super::groups::tally_of;
+use super::{
+    fit, write_labels, Finds, Found, Groups, Round, RowWriter, Rows, Selection, Shown, Wanted, BYTES_A_UNIT,
+};
 use crate::error::CommandError;
 use crate::state::budget::Budget;
-use crate::state::key_reading::Reading;
 use crate::state::search::{Held, Next, Task};
-use acl::UserId;
-use config::Config;
 use resp::{Protocol, Reply};
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
-use timeseries::{Aggregator, Sample, Summary};
+use timeseries::{ByName, Reducer};
 
 /// What a series costs to sort or to write, and each of its values, in units of [`search::STEP`].
 const SERIES_COST: usize = 10;
 const VALUE_COST: usize = 3;
 
-/// The client of a query, who has to be allowed to read each key that it finds.
-pub(crate) struct Reader {
-    pub config: Arc<Config>,
-    pub user: UserId,
-    /// The index of the command in the table.
-    pub command: usize,
-}
-
 /// The item that is being written.
-struct Begun {
-    members: Vec<Found>,
-    /// How many members of a group are joined, and how many rows of the next member are done.
-    joined: usize,
-    row: usize,
-    summaries: BTreeMap<u64, Summary>,
-    /// How many rows of a group are left to write, once its members are joined.
-    left: Option<usize>,
+enum Begun {
+    /// The group of this name, whose rows are being merged.
+    Group(Vec<u8>),
+    /// Its rows, and how many of them are written.
+    Rows(Rows, usize),
 }
 
 /// A reply that is being made.
 pub(crate) struct Answer {
     selection: Arc<Selection>,
-    reader: Reader,
     /// Whether this node has all slots, so that a source may be in any.
     is_alone: bool,
     round: Arc<Round>,
     unsorted: Vec<Finds>,
     /// The elements of the reply: names alone, keys with their series, or values of a label with their groups.
     items: BTreeMap<Vec<u8>, Vec<Found>>,
+    groups: Groups,
     begun: Option<Begun>,
     written: Reply,
     count: usize,
     /// The memory of the series that are sorted and not written.
     bytes: usize,
+    /// The bytes that their rows take in the reply at least.
+    least_written: usize,
     held: Held,
 }
 
@@ -60,21 +52,22 @@ impl std::fmt::Debug for Answer {
 }
 
 impl Answer {
-    pub fn new(selection: Selection, reader: Reader, protocol: Protocol, is_alone: bool) -> Answer {
-        let (selection, round, written) = (Arc::new(selection), Arc::new(Round::First), Reply::new(protocol));
-        let (unsorted, items, held) = Default::default();
+    pub fn new(selection: Selection, protocol: Protocol, is_alone: bool) -> Answer {
+        let mut written = Reply::new(protocol);
+        written.cut_after(selection.most_bytes);
         Answer {
-            selection,
-            reader,
+            selection: Arc::new(selection),
             is_alone,
-            round,
-            unsorted,
-            items,
+            round: Arc::new(Round::First),
+            unsorted: Vec::new(),
+            items: BTreeMap::new(),
+            groups: Groups::default(),
             begun: None,
             written,
             count: 0,
             bytes: 0,
-            held,
+            least_written: 0,
+            held: Held::default(),
         }
     }
 
@@ -96,28 +89,38 @@ impl Answer {
                 return false;
             }
         });
+        self.selection.taken.store(0, Ordering::Relaxed);
         true
     }
 
     /// Does a step of about this budget.
     pub fn step(&mut self, buffers: &Arc<Budget>, mut budget: usize) -> Result<Next, CommandError> {
+        if !RowWriter::make_room(2 * budget, &mut self.written) {
+            return Err(CommandError::series_result_too_large());
+        }
         while budget > 0 {
             let cost = match self.unsorted.last_mut().map(|finds| finds.found.pop()) {
                 Some(Some(found)) => self.sort(found)?,
-                Some(None) => self.unsorted.pop().map_or(0, |_| 1),
-                None if self.begun.is_some() => self.write_rows(budget),
-                None => match self.items.pop_first() {
-                    Some((name, item)) => self.begin(&name, item),
-                    None => break,
+                Some(None) => {
+                    self.groups.add_all(self.unsorted.pop().expect("it is the last").groups);
+                    1
+                }
+                None => match self.begun.take() {
+                    Some(Begun::Group(name)) => self.merge_group(name, budget)?,
+                    Some(Begun::Rows(rows, done)) => self.write_rows(rows, done, budget),
+                    None => match self.items.pop_first() {
+                        Some((name, item)) => self.begin(name, item),
+                        None => break,
+                    },
                 },
             };
             budget = budget.saturating_sub(cost);
         }
+        let sorted = self.bytes + self.groups.memory();
+        self.selection.check_size(sorted.max(self.least_written).max(self.written.len()))?;
         // The claims of the jobs cover what is not sorted yet.
-        let summaries =
-            self.begun.as_ref().map_or(0, |begun| begun.summaries.len() * 2 * size_of::<Summary>());
-        let sorted = if self.unsorted.is_empty() { self.bytes } else { 0 };
-        self.held.fit(buffers, sorted + summaries + self.written.memory())?;
+        let sorted = if self.unsorted.is_empty() { sorted } else { 0 };
+        fit(&mut self.held, buffers, sorted + self.written.memory())?;
         Ok(if budget > 0 { Next::Reply } else { Next::Step })
     }
 
@@ -132,12 +135,8 @@ impl Answer {
     }
 
     fn sort(&mut self, found: Found) -> Result<usize, CommandError> {
-        let Reader { config, user, command } = &self.reader;
-        let reading = Reading { command: *command, db: self.selection.db, key: &found.key };
-        let is_permitted =
-            config.users().get(*user).map_or(*user == UserId::NODE, |user| user.check(&reading).is_ok());
-        if !is_permitted {
-            return Err(CommandError::series_not_permitted());
+        if !self.selection.shows(&found.key)? {
+            return Ok(SERIES_COST);
         }
         let mut add_name = |name: &[u8]| {
             self.bytes += name.len() * usize::from(self.items.insert(name.to_vec(), Vec::new()).is_none());
@@ -157,7 +156,10 @@ impl Answer {
             }
             Wanted::Rows { excludes_empty: true, .. } if found.rows.len() == 0 => None,
             Wanted::Groups { .. } => found.labels.first().map(|(_, value)| value.to_vec()),
-            Wanted::Last | Wanted::Rows { .. } => Some(found.key.clone()),
+            Wanted::Last | Wanted::Rows { .. } => {
+                self.least_written += found.rows.least_written();
+                Some(found.key.clone())
+            }
         };
         if let Some(name) = name {
             self.bytes += found.memory();
@@ -167,87 +169,82 @@ impl Answer {
     }
 
     /// Writes an item up to its rows.
-    fn begin(&mut self, name: &[u8], mut members: Vec<Found>) -> usize {
+    fn begin(&mut self, name: Vec<u8>, mut members: Vec<Found>) -> usize {
         let (selection, reply) = (&*self.selection, &mut self.written);
+        let (before, cost) = (reply.len(), SERIES_COST * (1 + members.len()));
         self.count += 1;
-        // A series may have a label twice, and so be found twice.
+        self.bytes -= members.iter().map(Found::memory).sum::<usize>();
+        // A series is found twice if a node of another version looks for two of its labels.
         members.sort_unstable_by(|one, other| one.key.cmp(&other.key));
         members.dedup_by(|one, other| one.key == other.key);
-        let cost = SERIES_COST * (1 + members.len());
-        let Some(found) = members.first() else {
-            reply.bulk(name);
-            return cost;
-        };
-        let labels = found.labels.iter().map(|(name, value)| (&name[..], &value[..]));
-        match &selection.wanted {
-            Wanted::Groups { label, reducer, .. } => {
-                begin_group((label, name), *reducer, &members, &selection.shown, reply)
-            }
-            Wanted::Rows { range, .. } => {
-                begin_series(name, labels.collect(), 3, &selection.shown, reply);
+        if let Wanted::Groups { label, reducer, .. } = &selection.wanted {
+            begin_group((label, &name), *reducer, &members, &selection.shown, reply);
+            members.into_iter().for_each(|member| self.groups.add(&name, member.rows));
+            self.begun = Some(Begun::Group(name));
+        } else if let Some(Found { labels, rows, .. }) = members.pop() {
+            if let Wanted::Rows { range, .. } = &selection.wanted {
+                begin_series(&name, &labels, 3, &selection.shown, reply);
                 let aggregators = range.aggregation.iter().flat_map(|aggregation| &aggregation.aggregators);
                 write_note("aggregators", aggregators.map(|one| one.name().as_bytes()).collect(), reply);
-                reply.array(found.rows.len());
-            }
-            _ => {
-                begin_series(name, labels.collect(), 2, &selection.shown, reply);
-                if found.rows.len() == 0 {
+                reply.array(rows.len());
+            } else {
+                begin_series(&name, &labels, 2, &selection.shown, reply);
+                if rows.len() == 0 {
                     reply.array(0);
                 }
             }
+            self.bytes += rows.memory();
+            self.begun = Some(Begun::Rows(rows, 0));
+        } else {
+            reply.bulk(&name);
         }
-        self.begun = Some(Begun { members, joined: 0, row: 0, summaries: BTreeMap::new(), left: None });
-        cost
+        cost + (reply.len() - before) / BYTES_A_UNIT
     }
 
-    /// Writes or joins some rows of the item that is begun.
-    fn write_rows(&mut self, budget: usize) -> usize {
-        let (begun, reply) = (self.begun.as_mut().expect("it is begun"), &mut self.written);
+    /// Merges some rows of the group that is begun.
+    fn merge_group(&mut self, name: Vec<u8>, budget: usize) -> Result<usize, CommandError> {
+        let (how, mut left) = (self.selection.reduction().expect("it has groups"), budget);
+        self.begun = Some(match self.groups.take(&name, how, &mut left)? {
+            Some(rows) => {
+                self.written.array(rows.len());
+                self.bytes += rows.memory();
+                Begun::Rows(rows, 0)
+            }
+            None => Begun::Group(name),
+        });
+        Ok(budget - left)
+    }
+
+    /// Writes some rows of the item that is begun.
+    fn write_rows(&mut self, rows: Rows, mut done: usize, budget: usize) -> usize {
+        let (reply, reduction) = (&mut self.written, self.selection.reduction());
         let (mut writer, mut cost) = (RowWriter::default(), 1);
-        let group = match &self.selection.wanted {
-            Wanted::Groups { range, reducer, .. } => Some((range, *reducer)),
-            _ => None,
-        };
-        while let Some(member) = begun.members.get_mut(begun.joined) {
-            while let Some((time, values)) = member.rows.get(begun.row) {
-                if cost > budget {
-                    return cost;
-                }
-                match group {
-                    Some(_) => {
-                        begun.summaries.entry(time).or_default().add(Sample { time, value: values[0] })
-                    }
-                    None => writer.write(time, values, reply),
-                }
-                (begun.row, cost) = (begun.row + 1, cost + VALUE_COST * values.len());
+        for (time, values) in rows.iter_from(done) {
+            if cost > budget {
+                break;
             }
-            self.bytes -= member.memory();
-            (begun.joined, begun.row, member.rows) = (begun.joined + 1, 0, Default::default());
-        }
-        if let Some((range, reducer)) = group {
-            let left = begun.left.get_or_insert_with(|| {
-                let rows = begun.summaries.len().min(range.count);
-                reply.array(rows);
-                rows
-            });
-            while *left > 0 {
-                if cost > budget {
-                    return cost;
-                }
-                let next =
-                    if range.is_reverse { begun.summaries.pop_last() } else { begun.summaries.pop_first() };
-                let (time, summary) = next.expect("they were counted");
-                writer.write(time, &[summary.reduced(reducer)], reply);
-                (*left, cost) = (*left - 1, cost + VALUE_COST);
+            match reduction {
+                Some((_, reducer)) => writer.write(time, &[reducer.value(tally_of(values, reducer))], reply),
+                None => writer.write(time, values, reply),
             }
+            (done, cost) = (done + 1, cost + VALUE_COST * values.len());
         }
-        self.begun = None;
+        match done < rows.len() {
+            true => self.begun = Some(Begun::Rows(rows, done)),
+            false => self.bytes -= rows.memory(),
+        }
         cost
     }
 }
 
 /// Writes the name and the labels of a series, which has so many elements in RESP3.
-fn begin_series(name: &[u8], labels: Vec<(&[u8], &[u8])>, elements: usize, shown: &Shown, reply: &mut Reply) {
+fn begin_series<T: AsRef<[u8]>>(
+    name: &[u8],
+    labels: &[(T, T)],
+    elements: usize,
+    shown: &Shown,
+    reply: &mut Reply,
+) {
     if reply.is_resp3() {
         reply.bulk(name);
         reply.array(elements);
@@ -255,18 +252,22 @@ fn begin_series(name: &[u8], labels: Vec<(&[u8], &[u8])>, elements: usize, shown
         reply.array(3);
         reply.bulk(name);
     }
-    let value_of = |name: &[u8]| labels.iter().find(|label| label.0 == name).map(|label| label.1);
     match shown {
         Shown::None => write_labels(std::iter::empty(), reply),
-        Shown::All => write_labels(labels.iter().map(|&(name, value)| (name, Some(value))), reply),
-        Shown::Selected(names) => write_labels(names.iter().map(|name| (&name[..], value_of(name))), reply),
+        Shown::All => {
+            write_labels(labels.iter().map(|(name, value)| (name.as_ref(), Some(value.as_ref()))), reply)
+        }
+        Shown::Selected(names, _) => {
+            let labels = ByName::new(labels, names.len());
+            write_labels(names.iter().map(|name| (&name[..], labels.get(name))), reply)
+        }
     }
 }
 
 /// Writes a group up to its rows. RESP2 has the reducer and the keys among the labels.
 fn begin_group(
     (label, value): (&[u8], &[u8]),
-    reducer: Aggregator,
+    reducer: Reducer,
     members: &[Found],
     shown: &Shown,
     reply: &mut Reply,
@@ -277,7 +278,7 @@ fn begin_group(
     if !reply.is_resp3() {
         labels.extend([(&b"__reducer__"[..], reducer), (b"__source__", &sources)]);
     }
-    begin_series(&[label, value].join(&b'='), labels, 4, shown, reply);
+    begin_series(&[label, value].join(&b'='), &labels, 4, shown, reply);
     write_note("reducers", vec![reducer], reply);
     write_note("sources", keys, reply);
 }

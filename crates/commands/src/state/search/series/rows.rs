@@ -7,6 +7,10 @@ use timeseries::{Range, Sample, Series};
 
 /// Rows ask for room whenever they have become so many more.
 const ASKED_FOR: usize = 1 << 14;
+/// A reply up to this length grows by itself.
+const SHORT: usize = 1 << 20;
+/// No time or value takes more bytes in a reply.
+const NUMBER_BYTES: usize = 32;
 
 /// Times, each with the same number of values.
 #[derive(Debug, Default, PartialEq)]
@@ -24,16 +28,32 @@ impl Rows {
         fit: &mut dyn FnMut(usize) -> Result<(), CommandError>,
     ) -> Result<Rows, CommandError> {
         let (mut rows, mut room) = (Rows::default(), Ok(()));
-        range.run(series, latest, &mut |time, values| {
-            if room.is_ok() {
-                rows.times.push(time);
-                rows.values.extend(values);
-                if rows.times.len().is_multiple_of(ASKED_FOR) {
-                    room = fit(rows.memory());
-                }
+        range.run_while(series, latest, &mut |time, values| {
+            room = rows.push(time, values);
+            if room.is_ok() && rows.len().is_multiple_of(ASKED_FOR) {
+                room = fit(rows.memory());
             }
+            room.is_ok()
         })?;
         room.and_then(|()| fit(rows.memory())).map(|()| rows)
+    }
+
+    /// Takes the memory for so many rows in all. Fails if the system has none.
+    pub fn reserve(&mut self, rows: usize, width: usize) -> Result<(), CommandError> {
+        let more = rows.saturating_sub(self.len());
+        let reserved = self.times.try_reserve_exact(more).and(self.values.try_reserve_exact(more * width));
+        reserved.map_err(|_| CommandError::series_result_too_large())
+    }
+
+    /// Appends a row. Fails if the system has no memory for it.
+    #[inline]
+    pub fn push(&mut self, time: u64, values: &[f64]) -> Result<(), CommandError> {
+        if self.len() == self.times.capacity() {
+            self.reserve((self.len() + self.len() / 2).max(4), values.len())?;
+        }
+        self.times.push(time);
+        self.values.extend_from_slice(values);
+        Ok(())
     }
 
     pub fn of_one(sample: Option<Sample>) -> Rows {
@@ -51,13 +71,24 @@ impl Rows {
         self.times.len()
     }
 
-    pub fn get(&self, at: usize) -> Option<(u64, &[f64])> {
-        let (time, width) = (*self.times.get(at)?, self.values.len() / self.times.len());
-        Some((time, &self.values[at * width..][..width]))
+    pub fn iter(&self) -> impl Iterator<Item = (u64, &[f64])> {
+        self.iter_from(0)
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (u64, &[f64])> {
-        (0..self.len()).filter_map(|at| self.get(at))
+    /// Returns the rows behind the first so many.
+    pub fn iter_from(&self, first: usize) -> impl Iterator<Item = (u64, &[f64])> {
+        let width = self.values.len().checked_div(self.len()).unwrap_or(1);
+        self.times[first..].iter().copied().zip(self.values[first * width..].chunks_exact(width))
+    }
+
+    /// Returns how many bytes the rows take in a reply at least.
+    pub fn least_written(&self) -> usize {
+        let earliest = self.times.first().min(self.times.last());
+        self.len() * earliest.map_or(0, |&time| head_len(time)) + self.values.len() * b"+0\r\n".len()
+    }
+
+    pub(super) fn encoded_len(&self) -> usize {
+        8 * (self.times.len() + self.values.len())
     }
 
     pub(super) fn to_bytes(&self) -> [Vec<u8>; 2] {
@@ -74,15 +105,27 @@ impl Rows {
     }
 }
 
+/// Returns the bytes of a row in a reply, up to its values.
+fn head_len(time: u64) -> usize {
+    b"*2\r\n:\r\n".len() + time.checked_ilog10().unwrap_or(0) as usize + 1
+}
+
 /// Writes rows, within the limit of a reply that may be cut. It has the memory in which their values are printed.
 #[derive(Default)]
 pub(crate) struct RowWriter(Vec<u8>);
 
 impl RowWriter {
+    /// Makes room in a long reply for so many more times and values. Returns false if the system has no memory for them: a buffer
+    /// that grows by itself would end the process then.
+    #[inline]
+    pub fn make_room(numbers: usize, reply: &mut Reply) -> bool {
+        let needed = reply.copied() + numbers * NUMBER_BYTES;
+        reply.copied() <= SHORT || needed <= reply.capacity() || reply.try_grow_to(needed + needed / 4)
+    }
+
     /// Begins a row of so many elements with its time. Returns whether the reply has room for that.
     pub fn begin(elements: usize, time: u64, reply: &mut Reply) -> bool {
-        let digits = time.checked_ilog10().unwrap_or(0) as usize + 1;
-        let has_room = reply.has_room(b"*2\r\n:\r\n".len() + digits);
+        let has_room = reply.has_room(head_len(time));
         if has_room {
             reply.array(elements);
             reply.integer(time as i64);

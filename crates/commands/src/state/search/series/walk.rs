@@ -1,16 +1,17 @@
 //! The work of a job: a walk over the labels of its slices, in steps.
 
-use super::{series_of, Finds, Found, Link, Round, Rows, Selection, Wanted};
+use super::{fit, series_of, Finds, Found, Groups, Link, Round, Rows, Selection, Wanted, BYTES_A_UNIT};
 use crate::error::CommandError;
 use crate::state::search::scope::Sight;
 use crate::state::search::Step;
-use datatypes::extension::Value;
-use keyspace::{Labelled, Term};
+use datatypes::extension::{Label, Value};
+use keyspace::{Entry, LabelWalk, Walked};
 use slot::{home_of, Slot};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use timeseries::{Sample, Series};
 
-/// What a look at a key costs, and at a slice, in units of [`search::STEP`]. A sample costs half a unit.
+/// What a look at a key costs, and at a slice, in units of [`search::STEP`]. A label costs one unit, and a sample half a unit.
 const KEY_COST: usize = 10;
 const SLICE_COST: usize = 200;
 
@@ -19,29 +20,40 @@ pub(in crate::state::search) struct Walk {
     selection: Arc<Selection>,
     round: Arc<Round>,
     finds: Finds,
-    bytes: usize,
+    /// What [`Selection::count`] has counted for this job.
+    counted: usize,
     /// How many series the finished slices have given.
     finished: usize,
-    /// Where the current slice goes on: a slot, and the last label that was seen in it.
-    place: (u16, Option<Labelled>),
+    /// The groups of the current slice. They join the others at its end, because it may have to begin again.
+    groups: Groups,
+    /// The names or values of labels that the job need not tell again, and their memory.
+    told: (BTreeSet<Box<[u8]>>, usize),
+    /// Where the current slice goes on, once the job has begun.
+    place: Option<LabelWalk>,
     /// How many rules of a [`Round::Open`] the current slice has passed.
     passed: usize,
 }
 
-fn find<'a>(step: &'a Step<'_>, db: u16, key: &[u8]) -> Option<&'a Series> {
-    let entry = step.keyspace.find(db, step.keyspace.locate(key), key)?;
+fn living<'a>(entry: Entry<'a>, step: &Step<'_>) -> Option<&'a Series> {
     entry.expiry().is_none_or(|at| at >= step.now_ms).then(|| series_of(entry))?
+}
+
+fn find<'a>(step: &'a Step<'_>, db: u16, key: &[u8]) -> Option<&'a Series> {
+    living(step.keyspace.find(db, step.keyspace.locate(key), key)?, step)
 }
 
 impl Walk {
     pub fn new(selection: Arc<Selection>, round: Arc<Round>) -> Walk {
-        Walk { selection, round, finds: Finds::default(), bytes: 0, finished: 0, place: (0, None), passed: 0 }
+        let (finds, groups, told) = Default::default();
+        Walk { selection, round, finds, counted: 0, finished: 0, groups, told, place: None, passed: 0 }
     }
 
     /// Forgets what the current slice has given.
     pub fn restart_slice(&mut self) {
-        self.bytes -= self.finds.found.drain(self.finished..).map(|found| found.memory()).sum::<usize>();
-        self.place = (0, None);
+        let Finds { found, bytes, .. } = &mut self.finds;
+        *bytes -= found.drain(self.finished..).map(|found| found.memory()).sum::<usize>();
+        (self.groups, self.told) = Default::default();
+        self.place.iter_mut().for_each(LabelWalk::restart);
     }
 
     pub fn into_finds(self) -> Finds {
@@ -62,9 +74,18 @@ impl Walk {
         };
         *budget = budget.saturating_sub(SLICE_COST);
         if is_finished {
-            (self.finished, self.place, self.passed) = (self.finds.found.len(), (0, None), 0);
+            (self.finished, self.passed) = (self.finds.found.len(), 0);
+            self.finds.groups.add_all(std::mem::take(&mut self.groups));
+            self.place.iter_mut().for_each(LabelWalk::restart);
         }
-        self.finds.held.fit(step.budget, self.bytes).map(|()| is_finished)
+        self.claim(step, 0).map(|()| is_finished)
+    }
+
+    /// Claims the job's memory, and so many bytes `more`.
+    fn claim(&mut self, step: &Step<'_>, more: usize) -> Result<(), CommandError> {
+        let bytes = self.finds.memory() + self.groups.memory() + self.told.1 + more;
+        self.selection.count(&mut self.counted, bytes)?;
+        fit(&mut self.finds.held, step.budget, bytes)
     }
 
     fn tell_open(&mut self, links: &[Link], slice: u8, step: &Step<'_>, budget: &mut usize) -> bool {
@@ -90,73 +111,80 @@ impl Walk {
     ) -> Result<bool, CommandError> {
         let (selection, keyspace) = (Arc::clone(&self.selection), &*step.keyspace);
         let terms_of = |(name, values): (&[u8], &[Vec<u8>])| {
-            let mut terms: Vec<Term> = values.iter().map(|value| keyspace.term(name, value)).collect();
-            terms.sort_unstable();
-            terms
+            values.iter().map(|value| keyspace.term(name, value)).collect()
         };
-        let lists: Vec<Vec<Term>> = selection.filter.demands().map(terms_of).collect();
-        let (db, terms) = (selection.db, lists.first().map_or(&[][..], Vec::as_slice));
-        while let Some(slot) = keyspace.next_labelled_slot(db, slice, self.place.0, &lists) {
-            if slot.get() != self.place.0 {
-                self.place = (slot.get(), None);
-            }
-            while let Some(label) = keyspace.next_labelled(db, slot, terms, self.place.1) {
-                if *budget == 0 {
+        loop {
+            if let Some(how) = selection.reduction() {
+                if !(self.finds.groups.settle(how, budget)? && self.groups.settle(how, budget)?) {
                     return Ok(false);
                 }
-                self.place.1 = Some(label);
-                let cost = self.look_at(slot, label, step, sight)?;
-                *budget = budget.saturating_sub(KEY_COST + cost);
             }
-            self.place = (slot.get() + 1, None);
+            let place =
+                self.place.get_or_insert_with(|| LabelWalk::new(selection.filter.demands().map(terms_of)));
+            let cost = match place.next(keyspace, selection.db, slice, budget) {
+                Walked::Key(slot, entry) => self.look_at(&selection, (slot, entry), step, sight)?,
+                Walked::Pause => return Ok(false),
+                Walked::End => return Ok(true),
+            };
+            *budget = budget.saturating_sub(KEY_COST + cost);
         }
-        Ok(true)
     }
 
-    /// Takes the series that a label belongs to, if it is chosen. Returns what that has cost.
+    /// Takes the series under a key, if it is chosen. Returns what that has cost.
     fn look_at(
         &mut self,
-        slot: Slot,
-        label: Labelled,
+        selection: &Selection,
+        (slot, entry): (Slot, Entry<'_>),
         step: &Step<'_>,
         sight: Option<&Sight>,
     ) -> Result<usize, CommandError> {
-        let selection = Arc::clone(&self.selection);
-        let entry = step.keyspace.labelled_entry(selection.db, slot, label);
-        let Some((key, series)) =
-            entry.and_then(|entry| Some((entry.key(), find(step, selection.db, entry.key())?)))
-        else {
-            return Ok(0);
-        };
-        // Without a filter, the walk comes to each label of a series.
-        let is_first =
-            |(name, value): &datatypes::extension::Label| step.keyspace.term(name, value) == label.0;
-        let is_chosen = match selection.filter.demands().next() {
-            Some(_) => selection.filter.matches(series.labels()),
-            None => series.labels().first().is_some_and(is_first),
-        };
-        if !is_chosen || sight.is_some_and(|sight| !sight.shows(slot, key)) {
-            return Ok(0);
+        let Some(series) = living(entry, step) else { return Ok(0) };
+        let (key, mut cost) = (entry.key(), series.labels().len() + selection.filter.expressions());
+        if !selection.filter.matches(series.labels())
+            || sight.is_some_and(|sight| !sight.shows(slot, key))
+            || !selection.shows(key)?
+        {
+            return Ok(cost);
         }
+        let is_needed = |label: &&Label| selection.needs(&label.0) && self.is_news(label);
+        let labels: Vec<Label> = series.labels().iter().filter(is_needed).cloned().collect();
         let latest = series
             .source()
             .filter(|_| selection.wants_latest)
             .and_then(|source| self.latest(source, key, step));
-        let (rows, cost) = match &selection.wanted {
-            Wanted::Keys | Wanted::Names | Wanted::Values(_) => (Rows::default(), 0),
-            Wanted::Last => (Rows::of_one(series.last_with(latest)), 0),
+        let mut rows = match &selection.wanted {
+            Wanted::Names | Wanted::Values(_) if labels.is_empty() => return Ok(cost),
+            Wanted::Groups { .. } if labels.is_empty() => Rows::default(),
+            Wanted::Keys | Wanted::Names | Wanted::Values(_) => Rows::default(),
+            Wanted::Last => Rows::of_one(series.last_with(latest)),
             Wanted::Rows { range, .. } | Wanted::Groups { range, .. } => {
-                let fit = &mut |more| self.finds.held.fit(step.budget, self.bytes + more);
-                let rows = Rows::of(range, series, latest, fit)?;
-                let cost = rows.len() + series.stored_between(range.from, range.to) / 2;
-                (rows, cost)
+                let rows = Rows::of(range, series, latest, &mut |more| self.claim(step, more))?;
+                cost += rows.len() * range.width() + series.stored_between(range.from, range.to) / 2;
+                rows
             }
         };
-        let labels = series.labels().iter().filter(|(name, _)| selection.needs(name)).cloned().collect();
+        if let (Wanted::Groups { .. }, Some((_, group)), true) =
+            (&selection.wanted, labels.first(), selection.reduces)
+        {
+            self.groups.add(group, std::mem::take(&mut rows));
+        }
         let found = Found { key: key.to_vec(), labels, rows };
-        self.bytes += found.memory();
-        self.finds.found.push(found);
+        cost += found.text_len() / BYTES_A_UNIT;
+        self.finds.push(found);
         Ok(cost)
+    }
+
+    /// Returns whether a label has to be told, and notes that it is.
+    fn is_news(&mut self, (name, value): &Label) -> bool {
+        let (told, bytes) = &mut self.told;
+        let text = match self.selection.wanted {
+            Wanted::Names if self.selection.reduces => name,
+            Wanted::Values(_) if self.selection.reduces => value,
+            _ => return true,
+        };
+        let is_new = !told.contains(text) && told.insert(text.clone());
+        *bytes += usize::from(is_new) * (size_of::<Label>() + text.len());
+        is_new
     }
 
     /// Returns the open bucket of a compaction. Notes the rule if its source is on another core.
@@ -167,7 +195,7 @@ impl Walk {
             (None, _) if step.keyspace.holds(slot::slot_of(source)) => None,
             (None, _) => {
                 self.finds.lacking.push(Link { source: source.to_vec(), destination: destination.to_vec() });
-                self.bytes += size_of::<Link>() + source.len() + destination.len();
+                self.finds.bytes += size_of::<Link>() + source.len() + destination.len();
                 None
             }
         }
