@@ -81,7 +81,10 @@ fn commands(line: &str, times: usize) -> Vec<Vec<String>> {
     for (at, part) in line.split(['[', ']']).enumerate() {
         match at % 2 {
             0 => text.push_str(part),
-            _ => text.extend((1..=times).map(|number| part.replace('#', &number.to_string()) + " ")),
+            _ => {
+                let end = if part.ends_with(',') { "" } else { " " };
+                text.extend((1..=times).map(|number| part.replace('#', &number.to_string()) + end));
+            }
         }
     }
     let words = |command: &str| {
@@ -97,20 +100,25 @@ fn send(client: &mut Client, commands: &[Vec<String>]) {
     send_all(client, 1000, commands.iter().map(|command| command.iter().collect()));
 }
 
+/// Returns whether a command of a preparation blocks its client.
+fn blocks(command: &str) -> bool {
+    command.starts_with("BLPOP") || command.contains(" BLOCK 0")
+}
+
 /// Connects clients that send the preparation. Returns those that stay.
 fn bystanders(server: &Server, preparation: &str, count: usize, are_gone: bool) -> Vec<Client> {
     let bystander = |number: usize| {
         let mut client = connect(server);
         for command in commands(&preparation.replace('#', &number.to_string()), 0) {
             client.send(&command).expect("the server reads");
-            if command[0] != "BLPOP" {
+            if !blocks(preparation) {
                 client.read_bytes().expect("a reply");
             }
         }
         client
     };
     let mut clients: Vec<Client> = (0..count).map(bystander).collect();
-    if preparation.starts_with("BLPOP") {
+    if blocks(preparation) {
         wait_for(server, "INFO clients", &format!("blocked_clients:{count}\r"));
     }
     if are_gone {
@@ -124,11 +132,14 @@ fn bystanders(server: &Server, preparation: &str, count: usize, are_gone: bool) 
 fn costs(server: &Server, section: &Section<'_>, size: usize) -> Vec<f64> {
     let mut client = connect(server);
     let mut _others = Vec::new();
-    let prepare =
-        |client: &mut Client| send(client, &commands(&format!("FLUSHALL ; {}", section.preparation), size));
+    let (preparation, blocked) = section.preparation.split_once(" & ").unwrap_or((section.preparation, ""));
+    let prepare = |client: &mut Client| send(client, &commands(&format!("FLUSHALL ; {preparation}"), size));
     match section.grows {
         Grows::Arguments => {}
-        Grows::Data => prepare(&mut client),
+        Grows::Data => {
+            prepare(&mut client);
+            _others = bystanders(server, blocked, usize::from(blocks(blocked)), false);
+        }
         Grows::Clients { are_gone } => _others = bystanders(server, section.preparation, size / 10, are_gone),
     }
     let is_once = section.grows == Grows::Arguments;
@@ -191,6 +202,20 @@ mod tests {
             commands("MSET [k# a~b] ; DBSIZE", 2),
             [&["MSET", "k1", "a b", "k2", "a b"][..], &["DBSIZE"]]
         );
+        assert_eq!(commands("A id=([#,]0)", 2), [["A", "id=(1,2,0)"]]);
+    }
+
+    #[test]
+    fn every_command_on_series_and_arrays_is_measured() {
+        let all = sections(include_str!("growth.txt"));
+        let calls = all.iter().flat_map(|section| &section.calls).flat_map(|call| commands(call, 1));
+        let measured = Vec::from_iter(calls.filter_map(|call| Some(call.first()?.to_lowercase())));
+        // Only other nodes send TS._PART.
+        let is_wanted =
+            |name: &&str| (name.starts_with("ts.") || name.starts_with("ar")) && *name != "ts._part";
+        let wanted = Vec::from_iter(::commands::TABLE.rows().map(|row| row.name).filter(is_wanted));
+        let missing = Vec::from_iter(wanted.iter().filter(|name| !measured.iter().any(|it| it == *name)));
+        assert!(wanted.len() > 30 && missing.is_empty(), "growth.txt lacks {missing:?}");
     }
 
     #[test]
