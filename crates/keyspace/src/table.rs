@@ -315,9 +315,7 @@ impl Table {
         let (count, granules) = (segment.count(), segment.granules());
         if count >= limit_of(granules) && granules < MOST_GRANULES {
             let wanted = granules_for(count + count / 8).max(granules + 1);
-            if let Some(new) = segment.rebuild(memory, wanted) {
-                self.set_segment(hash, new);
-            }
+            self.set_segment(hash, segment.rebuild(memory, wanted));
         }
     }
 
@@ -325,9 +323,7 @@ impl Table {
     fn enlarge(&mut self, memory: &mut Memory, rehash: Rehash<'_>, hash: u64, segment: Segment) {
         let wanted = granules_for(segment.count()).max(segment.granules() + 1);
         if wanted <= MOST_GRANULES {
-            if let Some(new) = segment.rebuild(memory, wanted) {
-                return self.set_segment(hash, new);
-            }
+            return self.set_segment(hash, segment.rebuild(memory, wanted));
         }
         self.split(memory, rehash, hash, segment);
     }
@@ -411,9 +407,7 @@ impl Table {
         if count * 10 < limit_of(segment.granules()) * 6 {
             let wanted = granules_for(count + count / 8);
             if wanted < segment.granules() {
-                if let Some(new) = segment.rebuild(memory, wanted) {
-                    self.set_segment(hash, new);
-                }
+                self.set_segment(hash, segment.rebuild(memory, wanted));
             }
         }
         unlinked

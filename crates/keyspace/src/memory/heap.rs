@@ -186,36 +186,16 @@ impl Heap {
         }
     }
 
-    /// Returns a free block of at least `granules`, if there is one.
+    /// Returns a free block from the first bin whose blocks have at least `granules`.
     fn find_free(&self, granules: usize) -> Option<*mut Block> {
-        let mut bin = bin_of(granules);
-        loop {
-            // The map leads to the next bin that is not empty.
-            let word = bin / 64;
-            let masked = self.bin_map[word] & (u64::MAX << (bin % 64));
-            if masked == 0 {
-                bin = (word + 1) * 64;
-                if bin >= BINS {
-                    return None;
-                }
-                continue;
-            }
-            bin = word * 64 + masked.trailing_zeros() as usize;
-            let mut block = self.bins[bin];
-            while !block.is_null() {
-                // SAFETY: the bins hold free blocks of this core.
-                unsafe {
-                    if usize::from((*block).size) >= granules {
-                        return Some(block);
-                    }
-                    block = (*block).next;
-                }
-            }
-            bin += 1;
-            if bin >= BINS {
-                return None;
-            }
+        // The bin of a larger size also has blocks that are too small.
+        let first = bin_of(granules) + usize::from(granules > EXACT);
+        let (mut word, mut bins) = (first / 64, self.bin_map[first / 64] & (u64::MAX << (first % 64)));
+        while bins == 0 {
+            word += 1;
+            bins = *self.bin_map.get(word)?;
         }
+        Some(self.bins[word * 64 + bins.trailing_zeros() as usize])
     }
 
     /// Adds a chunk, and returns the one free block that fills it.

@@ -315,10 +315,6 @@ impl Slab {
                     return;
                 }
                 self.unlist(page);
-            } else if (*page).state == 0 && self.classes[usize::from((*page).class)].is_null() {
-                // Only a page with a single block goes from full to empty at once.
-                self.list(page);
-                return;
             }
             self.release(page);
         }

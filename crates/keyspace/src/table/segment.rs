@@ -405,19 +405,19 @@ impl Segment {
         (0..self.total()).map(move |at| self.get(at)).filter(|&entry| entry != 0)
     }
 
-    /// Moves the entries to a new segment of `granules`, or of the next larger size into which they fit. Returns `None`
-    /// if they do not fit into the largest one.
-    pub(super) fn rebuild(self, memory: &mut Memory, mut granules: usize) -> Option<Segment> {
-        while granules <= MOST_GRANULES {
+    /// Moves the entries to a new segment of `granules`, or of the next larger size into which they fit.
+    pub(super) fn rebuild(self, memory: &mut Memory, granules: usize) -> Segment {
+        for granules in granules..=MOST_GRANULES {
             let new = Segment::create(memory, granules, self.depth());
             if new.fill(self.all()) {
                 self.free(memory);
-                return Some(new);
+                return new;
             }
             new.free(memory);
-            granules += 1;
         }
-        None
+        unreachable!(
+            "they fit into any segment as large as theirs: no home grows by more than the segment does"
+        )
     }
 
     pub(super) fn free(self, memory: &mut Memory) {
