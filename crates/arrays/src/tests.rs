@@ -99,6 +99,10 @@ fn wrong_fields_make_no_array() {
     ] {
         assert!(!load(wrong), "{wrong:?}");
     }
+    let [one, zero] = [1, 0].map(ReadField::Integer);
+    for wrong in [[ReadField::Bytes(Vec::new()), zero.clone()], [zero.clone(), ReadField::Double(0.5)]] {
+        assert!(self::load(&[[one.clone(), zero.clone()], wrong].concat()).is_none());
+    }
 }
 
 #[test]

@@ -90,7 +90,7 @@ impl Keyspace {
     }
 }
 
-/// Checks that a value lies where its size says, and that the record knows the truth about it.
+/// Checks a value, that it lies where its size says, and that the record knows the truth about it.
 fn check_value(entry: Entry<'_>) {
     let (record, value) = (entry.record, entry.value());
     let due_of_parts = match value {
@@ -100,6 +100,14 @@ fn check_value(entry: Entry<'_>) {
     };
     assert_eq!((record.due_of_parts(), record.volatility().parts), (due_of_parts, due_of_parts.is_some()));
     assert_eq!(entry.length(), value.length());
+    match value {
+        ValueRef::List(list) => list.check_invariants(),
+        ValueRef::Set(set) => set.check_invariants(),
+        ValueRef::SortedSet(set) => set.check_invariants(),
+        ValueRef::Hash(hash) => hash.check_invariants(),
+        ValueRef::Stream(stream) => stream.check_invariants(),
+        ValueRef::Str(_) | ValueRef::Extension(_) => {}
+    }
     match value {
         _ if record.is_compressed() && record.is_boxed() => panic!("a compressed value lies in its record"),
         ValueRef::Str(_) if record.is_compressed() => {}

@@ -309,6 +309,11 @@ impl Memory {
         MemoryUse { used: self.used, records, tables, large, mapped, unused: mapped - records - tables }
     }
 
+    #[cfg(test)]
+    pub(crate) fn mapped_in_common(&self) -> usize {
+        self.node.common().mapped()
+    }
+
     /// Panics unless the rules of the memory and its arenas hold. Returns the slices in which something is being evacuated.
     pub(crate) fn check_invariants(&self) -> u64 {
         let (mut slices, mut with_evacuation, mut used) = (0, 0, self.large.iter().sum::<i64>());

@@ -364,6 +364,54 @@ fn free_pages_are_kept_for_later_until_somebody_asks_for_them() {
     assert!(keys.memory().mapped * 2 < full, "{full} bytes before, {} after", keys.memory().mapped);
 }
 
+/// A round looks at the chunks of a large slab in several steps, also at those that a control thread has populated.
+#[test]
+#[cfg_attr(miri, ignore = "it takes its many keys")]
+fn a_slab_of_many_chunks_is_moved_together_and_given_back() {
+    let mut cores = Cores::new(1);
+    let (name, count) = (|n: u32| format!("{{{}}}{n}", n % 100).into_bytes(), 280_000);
+    for n in 0..count {
+        let keys = &mut cores.0[0];
+        insert(keys, 0, &name(n), &[n as u8; 490], None);
+        if keys.poll_chunk_request() {
+            keys.supply_chunk(crate::Chunk::populate().expect("the system has memory"));
+        }
+    }
+    let (keys, full) = (&mut cores.0[0], count as i64 * 504);
+    assert!(keys.memory.arena(0).slab.chunks() > 64);
+    (0..count).filter(|n| n % 7 != 0).for_each(|n| assert!(keys.remove(0, keys.locate(&name(n)), &name(n))));
+    while !keys.defragment(1000, |_| true).done {}
+    keys.check_invariants();
+    assert!(keys.memory().mapped < full / 5, "{:?}", keys.memory());
+    for n in (0..count).step_by(7) {
+        assert_eq!(keys.find(0, keys.locate(&name(n)), &name(n)).unwrap().string().bytes(), [n as u8; 490]);
+    }
+    // Whole free pages go back unasked.
+    keys.flush_all();
+    while keys.background(1000) {}
+    while !keys.defragment(1000, |_| true).done {}
+    assert!(keys.memory().mapped < full / 20, "{:?}", keys.memory());
+    Keyspace::check_memory_of_node(&cores.0);
+}
+
+/// What a parked core writes into a borrowed slot lies in the common arena, which gives its memory back by itself.
+#[test]
+#[cfg_attr(miri, ignore = "it fills megabytes")]
+fn the_common_arena_shrinks_while_its_records_are_freed() {
+    let (mut cores, slot) = (Cores::new(2), slot::slot_of(b"t"));
+    cores.move_slice(1, 0);
+    cores.move_slot(slot, 0, 1);
+    let name = |n: u32| format!("{{t}}{n}").into_bytes();
+    (0..2000).for_each(|n| insert(&mut cores.0[1], 0, &name(n), &[n as u8; 10_000], None));
+    cores.move_slot(slot, 1, 0);
+    let keys = &mut cores.0[0];
+    let full = keys.memory.mapped_in_common();
+    (1..2000).for_each(|n| assert!(keys.remove(0, keys.locate(&name(n)), &name(n))));
+    assert!(keys.memory.mapped_in_common() < full / 3 && full > 20_000_000);
+    assert_eq!(keys.find(0, keys.locate(&name(0)), &name(0)).unwrap().string().bytes(), [0; 10_000]);
+    keys.check_invariants();
+}
+
 #[test]
 fn large_records_leave_sparse_pages() {
     let mut keys = keyspace();

@@ -14,7 +14,7 @@ pub fn check(input: &[u8]) {
     let mut keys = Keys::new(draw.pick(&[1, 2, 4, 16]));
     let (slots, pool) = (draw.pick(&[1, 1, 3, 500]), draw.pick(&[300, 5000, 100_000, 100_000]));
     // A long name takes a record with a long value out of the heap.
-    let padding = draw.pick(&[0, 0, 0, 400, 1010]);
+    let padding = draw.pick(&[0, 0, 0, 400, 1010, 3000]);
     let name = |number: usize| format!("{{{}}}{number:0padding$}", number % slots).into_bytes();
     let sizes = |draw: &mut Draw| {
         let thresholds = draw.pick(&THRESHOLDS);

@@ -9,6 +9,7 @@ use datatypes::hash::{Hash, SetExpiry};
 use datatypes::list::{End, List};
 use datatypes::set::Set;
 use datatypes::sorted_set::{Added, SortedSet};
+use datatypes::stream::{NewId, Stream};
 use keyspace::{Key, OwnedValue, Stored, ValueRef, View};
 use rdb::Limits;
 
@@ -130,6 +131,25 @@ impl Modelled for Hash {
     }
 }
 
+impl Modelled for Stream {
+    fn empty_model() -> Value {
+        Value::Stream(Vec::new())
+    }
+
+    fn encoding(&self) -> &'static str {
+        self.as_ref().encoding()
+    }
+
+    /// A stream has no compact form, and is here for the compression of its nodes. It only grows.
+    fn change(&mut self, model: &mut Value, step: Step<'_>) -> bool {
+        let Value::Stream(model) = model else { unreachable!("the type is checked") };
+        let pairs = [(&b"field"[..], &step.element[..])].into_iter();
+        self.add(NewId::Auto, pairs, Default::default(), step.now_ms).expect("there is a further id");
+        model.push(step.element);
+        true
+    }
+}
+
 /// Runs one command on a collection, unless the key has another type.
 fn edit<T: Modelled>(view: &mut View<'_>, key: &Key<'_>, record: &mut Option<Record>, steps: Vec<Step<'_>>) {
     let (was_there, now_ms, kind) =
@@ -156,6 +176,7 @@ fn encoding_of(value: ValueRef<'_>) -> &'static str {
         ValueRef::Set(set) => set.encoding(),
         ValueRef::SortedSet(set) => set.encoding(),
         ValueRef::Hash(hash) => hash.encoding(),
+        ValueRef::Stream(stream) => stream.encoding(),
         _ => panic!("the type has changed"),
     }
 }
@@ -198,7 +219,7 @@ pub fn check(input: &[u8]) {
         let keys = &mut life.keys;
         match draw.below(28) {
             0..10 => life.edit(draw),
-            10 | 11 => keys.repeat_command(&Names(5 * names, &name), &strings, draw),
+            10 | 11 => keys.repeat_command(&Names(6 * names, &name), &strings, draw),
             12..15 => keys.compress(draw),
             15 => keys.configure_compression(draw),
             16 | 17 => keys.expire(draw),
@@ -222,10 +243,12 @@ pub fn check(input: &[u8]) {
 impl Life {
     /// Repeats a command that adds or removes some elements, on the keys of one type.
     fn edit(&mut self, draw: &mut Draw) {
-        let (kind, adding, per_command) = (draw.below(4), draw.pick(&[4, 4, 3, 1, 0]), 1 + draw.size(100));
+        let (kind, adding, per_command) = (draw.below(5), draw.pick(&[4, 4, 3, 1, 0]), 1 + draw.size(100));
         let (life_ms, mut rng, now_ms) = (draw.pick(&[0, 0, 3, 5000, 1 << 30]), draw.rng(), self.keys.now_ms);
         let numbers = draw.numbers(self.pool);
-        for numbers in numbers.chunks(per_command).take(1 + draw.size(2000)) {
+        // With long elements, or records that are dear to copy, the repeats pay for fewer commands.
+        let (most_bytes, mut bytes) = (512 * numbers.len(), 0);
+        for numbers in numbers.chunks(per_command) {
             let name = name(kind * self.names + rng.usize(..self.names));
             let step = |&number: &usize| Step {
                 adds: rng.u8(..4) < adding,
@@ -237,15 +260,13 @@ impl Life {
                 limits: &self.limits,
             };
             let steps: Vec<Step<'_>> = numbers.iter().map(step).collect();
-            draw.spend(steps.iter().map(|step| step.element.len()).sum::<usize>() / 256);
-            if self.keys.is_busy(&name) || draw.is_over() {
-                continue;
+            if bytes > most_bytes || self.keys.is_busy(&name) {
+                return;
             }
-            let edit = [edit::<List>, edit::<Set>, edit::<SortedSet>, edit::<Hash>][kind];
+            bytes += steps.iter().map(|step| step.element.len() + step.value.len()).sum::<usize>();
+            let edit = [edit::<List>, edit::<Set>, edit::<SortedSet>, edit::<Hash>, edit::<Stream>][kind];
             self.keys.command(0, &name, |view, key, record| {
-                draw.spend(
-                    view.peek(key).filter(|it| !it.can_be_pinned()).map_or(0, |it| it.plain_memory() / 512),
-                );
+                bytes += view.peek(key).filter(|it| !it.can_be_pinned()).map_or(0, |it| it.plain_memory());
                 edit(view, key, record, steps)
             });
         }

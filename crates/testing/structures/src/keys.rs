@@ -102,7 +102,11 @@ impl Keys {
         (0..).zip(&self.model).flat_map(|(db, keys)| keys.keys().map(move |name| (db, &name[..])))
     }
 
+    /// Returns a key. Those that are pinned come more often.
     pub fn any_name(&self, draw: &mut Draw) -> Option<Name> {
+        if let Some((_, pinned, _)) = self.pins.last().filter(|_| draw.flag()) {
+            return self.names().find(|(_, name)| name == pinned).map(|(db, name)| (db, name.to_vec()));
+        }
         let nth = draw.below(self.model.iter().map(Database::len).sum());
         self.names().nth(nth).map(|(db, name)| (db, name.to_vec()))
     }
@@ -185,7 +189,7 @@ impl Keys {
         self.scan = Some(scan);
     }
 
-    /// Reads random keys, and the keys of a slot.
+    /// Reads random keys, and the keys of a slot in two ways.
     pub fn sample(&mut self, draw: &mut Draw) {
         let (slot, db, mut rng) = (self.any_slot(draw), draw.below(DATABASES.into()) as u16, draw.rng());
         let (core, model) = (self.cores.at(slot), &self.model[usize::from(db)]);
@@ -200,6 +204,17 @@ impl Keys {
         let listed: BTreeSet<Vec<u8>> = core.keys_in_slot(db, slot, most).into_iter().collect();
         assert_eq!((core.slot_len(db, slot), listed.len()), (in_slot.len(), most.min(in_slot.len())));
         assert!(listed.iter().all(|name| in_slot.contains(name)));
+
+        // A client may begin a scan at any cursor.
+        let mut cursors: Vec<Cursor> = in_slot.iter().map(|name| Cursor::of(core.locate(name))).collect();
+        cursors.sort_unstable();
+        for two in cursors.windows(2).filter(|two| two[0] < two[1]).take(500) {
+            let (from, mut shown) = (Cursor::new(two[0].get() + 1), Vec::new());
+            core.scan(db, from, slot.get()..slot.get() + 1, 1, |entry| {
+                shown.push(Cursor::of(core.locate(entry.key())))
+            });
+            assert_eq!(shown.iter().min(), Some(&two[1]));
+        }
     }
 
     pub fn swap_databases(&mut self) {
@@ -240,6 +255,12 @@ impl Keys {
                 }
                 gone
             }
+            3 => {
+                let gone = self.any_name(draw);
+                gone.iter()
+                    .for_each(|(db, name)| assert!(self.cores.at(slot_of(name)).remove_unnamed(*db, name)));
+                gone.into_iter().collect()
+            }
             _ => self.evict(slot, draw),
         };
         let with_record = |(db, name): Name| {
@@ -271,7 +292,7 @@ impl Keys {
         self.cores.all.iter().for_each(Keyspace::check_invariants);
         for (db, model) in (0..).zip(&self.model) {
             assert_eq!(self.cores.all.iter().map(|core| core.len(db)).sum::<usize>(), model.len());
-            draw.spend(model.len() / 16);
+            draw.spend(model.len() / 32);
         }
     }
 
@@ -284,7 +305,7 @@ impl Keys {
                     self.cores.at(place.slot).find(db, place, name).expect("the model has the key"),
                 );
             }
-            draw.spend(model.len() / 16);
+            draw.spend(model.len() / 32);
         }
     }
 

@@ -52,9 +52,9 @@ mod stream;
 mod table;
 
 structures! {
-    allocator: 50,
+    allocator: 20,
     array: 120,
-    compact: 150,
+    compact: 120,
     dict: 100,
     hash: 100,
     json: 30,

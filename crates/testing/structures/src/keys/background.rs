@@ -54,9 +54,10 @@ impl Keys {
         progress.done
     }
 
-    /// Takes steps of defragmentation on all cores.
+    /// Takes steps of defragmentation on all cores, perhaps while a slot is locked.
     pub fn defragment(&mut self, draw: &mut Draw) {
         let (wish, budget, steps) = (draw.below(6), 1 + draw.size(100_000), 1 + draw.size(50));
+        let locked = (draw.below(4) == 1).then(|| self.any_slot(draw));
         for core in 0..self.cores.all.len() {
             let (core, home) = self.cores.for_background(core);
             match wish {
@@ -69,7 +70,7 @@ impl Keys {
                 5 => core.gather_large(|_| false),
                 _ => {}
             }
-            (0..steps).find(|_| core.defragment(budget, home).done);
+            (0..steps).find(|_| core.defragment(budget, |slot| home(slot) && Some(slot) != locked).done);
         }
     }
 
@@ -110,12 +111,13 @@ impl Keys {
     /// Lets time pass, and takes steps of the rounds of compression on all cores.
     pub fn compress(&mut self, draw: &mut Draw) {
         let (pause_ms, trains) = (draw.pick(&[100, 5000]), draw.flag());
+        let turns = draw.pick(&[1, 20]);
         for _ in 0..=draw.size(10) {
             self.now_ms += pause_ms;
             for core in 0..self.cores.all.len() {
                 let (core, home) = self.cores.for_background(core);
                 core.handle_compression_tick(self.now_ms, 0.0);
-                (0..20).find(|_| !core.compress_some(home).has_more);
+                (0..turns).find(|_| !core.compress_some(home).has_more);
                 if let Some(training) = core.poll_training().filter(|_| trains && !draw.is_over()) {
                     Training::run(training);
                     draw.spend(1000);

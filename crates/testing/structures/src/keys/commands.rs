@@ -10,8 +10,8 @@ use keyspace::{
 use std::sync::Arc;
 use timeseries::{Options, Series};
 
-/// So many bytes of a value cost as much as a repeat.
-const BYTES_A_REPEAT: usize = 512;
+/// A repeat pays for so many bytes of values. With longer ones, a command is repeated less often.
+const BYTES_A_REPEAT: usize = 1024;
 
 /// The names of keys: how many there are, and the one with each number.
 pub struct Names<'a>(pub usize, pub &'a dyn Fn(usize) -> Vec<u8>);
@@ -23,12 +23,17 @@ struct Repeated<'a> {
     /// Half of the keys get an expiry within so many milliseconds, unless these are 0.
     life_ms: u64,
     rng: Rng,
+    bytes_left: usize,
 }
 
 impl Repeated<'_> {
-    fn value(&mut self, draw: &mut Draw) -> Vec<u8> {
+    fn spend(&mut self, bytes: usize) {
+        self.bytes_left = self.bytes_left.saturating_sub(bytes);
+    }
+
+    fn value(&mut self) -> Vec<u8> {
         let value = self.values.get(self.rng.usize(..1 << 20));
-        draw.spend(value.len() / BYTES_A_REPEAT);
+        self.spend(value.len());
         value
     }
 
@@ -41,33 +46,45 @@ impl Keys {
     /// Repeats one command with many keys.
     pub fn repeat_command(&mut self, names: &Names<'_>, values: &Elements, draw: &mut Draw) {
         let (kind, db, life_ms) =
-            (draw.below(14), draw.pick(&[0, 0, 0, 1]), draw.pick(&[0, 0, 3, 5000, 1 << 30]));
+            (draw.below(15), draw.pick(&[0, 0, 0, 1]), draw.pick(&[0, 0, 3, 5000, 1 << 30]));
         let (numbers, shift) = (draw.numbers(names.0), draw.size(names.0));
-        let it = &mut Repeated { db, values, life_ms, rng: draw.rng() };
+        let it = &mut Repeated {
+            db,
+            values,
+            life_ms,
+            rng: draw.rng(),
+            bytes_left: numbers.len() * BYTES_A_REPEAT,
+        };
         if kind == 0 {
-            return self.load(numbers.into_iter().map(names.1), it, draw);
+            return self.load(numbers.into_iter().map(names.1), it);
         }
         for number in numbers {
             let (name, now_ms) = (&names.1(number), self.now_ms);
             match kind {
-                1..6 => self.set(name, it, draw),
+                1..6 => self.set(name, it),
                 6 | 7 => self.delete(db, name),
                 8 => self.command(db, name, |view, key, record| {
                     let expiry = it.expiry(now_ms);
                     assert_eq!(view.set_expiry(key, expiry), record.is_some());
                     record.iter_mut().for_each(|record| record.expiry = expiry);
                 }),
-                9 if !self.is_busy(name) => self.write(name, it, draw),
-                10 | 11 => self.carry(name, &names.1((number + shift) % names.0), kind == 10, it, draw),
+                9 if !self.is_busy(name) => self.write(name, it),
+                10 | 11 => self.carry(name, &names.1((number + shift) % names.0), kind == 10, it),
                 12 => self.make_series(name, it),
+                13 => {
+                    let mut bytes = it.value();
+                    bytes.truncate(Extension::COMPACT_MAX);
+                    let value = OwnedValue::of(Extension::Compact(0, bytes.clone()));
+                    self.put(db, name, value, Record::new(Value::Document(bytes), it.expiry(now_ms), now_ms));
+                }
                 _ => self.command(db, name, |view, key, record| {
                     if let (Some(entry), Some(record)) = (view.find(key), record) {
                         record.assert_is(entry);
-                        draw.spend(entry.plain_memory() / BYTES_A_REPEAT);
+                        it.spend(entry.plain_memory());
                     }
                 }),
             }
-            if draw.is_over() {
+            if it.bytes_left == 0 {
                 break;
             }
         }
@@ -77,8 +94,8 @@ impl Keys {
         self.command(db, name, |view, key, record| assert_eq!(view.remove(key), record.take().is_some()));
     }
 
-    fn set(&mut self, name: &[u8], it: &mut Repeated<'_>, draw: &mut Draw) {
-        let (bytes, form) = (it.value(draw), [Form::Auto, Form::Raw, Form::Embstr][it.rng.usize(..3)]);
+    fn set(&mut self, name: &[u8], it: &mut Repeated<'_>) {
+        let (bytes, form) = (it.value(), [Form::Auto, Form::Raw, Form::Embstr][it.rng.usize(..3)]);
         self.command(it.db, name, |view, key, record| {
             let (expiry, change) = match it.expiry(view.now_ms()) {
                 Some(at) => (Some(at), ExpiryChange::At(at)),
@@ -95,8 +112,8 @@ impl Keys {
     }
 
     /// Does APPEND or SETRANGE, unless the key has another type.
-    fn write(&mut self, name: &[u8], it: &mut Repeated<'_>, draw: &mut Draw) {
-        let (mut added, appends) = (it.value(draw), it.rng.bool());
+    fn write(&mut self, name: &[u8], it: &mut Repeated<'_>) {
+        let (mut added, appends) = (it.value(), it.rng.bool());
         added.truncate(if it.rng.bool() { 3 } else { usize::MAX });
         self.command(it.db, name, |view, key, record| {
             let is_new = record.is_none();
@@ -108,15 +125,15 @@ impl Keys {
             *form = if appends && is_new { Form::Auto } else { Form::Raw };
             let len = if appends { view.append(key, &added) } else { view.write_range(key, offset, &added) };
             assert_eq!(len, bytes.len());
-            draw.spend(len / BYTES_A_REPEAT);
+            it.spend(len);
         });
     }
 
     /// Renames or copies a key, into any database.
-    fn carry(&mut self, from: &[u8], to: &[u8], renames: bool, it: &mut Repeated<'_>, draw: &mut Draw) {
+    fn carry(&mut self, from: &[u8], to: &[u8], renames: bool, it: &mut Repeated<'_>) {
         let renames = renames && !self.is_busy(from);
         let carried = self.command(it.db, from, |view, key, record| {
-            draw.spend(view.peek(key)?.plain_memory() / BYTES_A_REPEAT);
+            it.spend(view.peek(key)?.plain_memory());
             match renames {
                 true => view.take(key).zip(record.take()),
                 false => view.peek(key).map(|entry| entry.to_owned_record()).zip(record.clone()),
@@ -152,7 +169,7 @@ impl Keys {
     }
 
     /// Stores strings as the load of a file does.
-    fn load(&mut self, names: impl Iterator<Item = Vec<u8>>, it: &mut Repeated<'_>, draw: &mut Draw) {
+    fn load(&mut self, names: impl Iterator<Item = Vec<u8>>, it: &mut Repeated<'_>) {
         let (mut of_cores, model) =
             (vec![Vec::new(); self.cores.all.len()], &mut self.model[usize::from(it.db)]);
         names.for_each(|name| of_cores[self.cores.holder(slot::slot_of(&name))].push(name));
@@ -161,7 +178,7 @@ impl Keys {
             let (mut bulk, mut replaced) = (Bulk::new(core), 0);
             for name in names {
                 let (bytes, expiry, clock) =
-                    (it.value(draw), it.expiry(self.now_ms), AccessClock::new(it.rng.u32(..)));
+                    (it.value(), it.expiry(self.now_ms), AccessClock::new(it.rng.u32(..)));
                 bulk.insert(
                     it.db,
                     locate_in(SEED, &name),
@@ -173,7 +190,7 @@ impl Keys {
                 let made = model.get(&name).map_or(self.commands, |(made, _)| *made);
                 let record = Record { value: Value::String(bytes, Form::Auto), expiry, clock };
                 replaced += usize::from(model.insert(name, (made, record)).is_some());
-                if draw.is_over() {
+                if it.bytes_left == 0 {
                     break;
                 }
             }

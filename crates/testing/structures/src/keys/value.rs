@@ -1,5 +1,6 @@
 //! The model of a key's value.
 
+use datatypes::extension::ExtensionRef;
 use datatypes::listpack::Item;
 use keyspace::{AccessClock, Entry, Form, ValueRef};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -14,6 +15,10 @@ pub enum Value {
     Set(BTreeSet<Vec<u8>>),
     SortedSet(BTreeMap<Vec<u8>, f64>),
     Hash(BTreeMap<Vec<u8>, FieldValue>),
+    /// The value of each entry's only field.
+    Stream(Vec<Vec<u8>>),
+    /// A value of a further type that lies in its record. The keyspace does not look into it.
+    Document(Vec<u8>),
     /// A time series with these labels.
     Series(Vec<datatypes::extension::Label>),
 }
@@ -23,6 +28,7 @@ impl Value {
         let bytes = |item: Item<'_>| item.to_bytes().into_owned();
         let (model, len) = match value {
             ValueRef::Str(string) => return Value::String(string.bytes().to_vec(), string.form()),
+            ValueRef::Extension(ExtensionRef::Compact(_, bytes)) => return Value::Document(bytes.to_vec()),
             ValueRef::Extension(series) => {
                 let series = series.downcast::<timeseries::Series>().expect("there is no other extension");
                 return Value::Series(datatypes::extension::Value::labels(series).to_vec());
@@ -32,31 +38,33 @@ impl Value {
                 list.len(),
             ),
             ValueRef::Set(set) => (Value::Set(set.iter().map(bytes).collect()), set.len()),
-            ValueRef::SortedSet(set) => {
-                set.check_invariants();
-                (
-                    Value::SortedSet(set.iter().map(|(member, score)| (bytes(member), score)).collect()),
-                    set.len(),
-                )
-            }
+            ValueRef::SortedSet(set) => (
+                Value::SortedSet(set.iter().map(|(member, score)| (bytes(member), score)).collect()),
+                set.len(),
+            ),
             ValueRef::Hash(hash) => {
                 let fields = hash.entries().map(|it| (bytes(it.field), (bytes(it.value), it.expiry)));
                 (Value::Hash(fields.collect()), hash.len())
             }
-            ValueRef::Stream(_) => unreachable!("the model makes no stream"),
+            ValueRef::Stream(stream) => {
+                let value = |entry: datatypes::stream::Entry<'_>| {
+                    entry.fields().next().map(|(_, value)| bytes(value))
+                };
+                return Value::Stream(stream.iter().filter_map(value).collect());
+            }
         };
         assert_eq!(model.elements(), Some(len), "each element is there once");
         model
     }
 
-    /// Returns the number of elements, if the value is a collection.
+    /// Returns the number of elements, if the key goes with the last one.
     pub fn elements(&self) -> Option<usize> {
         match self {
             Value::List(list) => Some(list.len()),
             Value::Set(set) => Some(set.len()),
             Value::SortedSet(set) => Some(set.len()),
             Value::Hash(hash) => Some(hash.len()),
-            Value::String(..) | Value::Series(_) => None,
+            _ => None,
         }
     }
 }
