@@ -150,6 +150,10 @@ impl Repeated {
             (0..14, Text(_)) => (Selector::Itself, Change::Append(any_string(self.bytes / 4, &mut self.rng))),
             (0..10, Integer(_)) => (Selector::Itself, Change::Add(950)),
             (0..10, Boolean(_)) => (Selector::Itself, Change::Toggle),
+            // The text keeps its length, but the items get other places.
+            (18 | 19, Container(is_object, _)) => {
+                (Selector::Itself, Change::Set(Container(*is_object, all.iter().rev().cloned().collect())))
+            }
             (15 | 16, _) => (Selector::Itself, Change::Merge(self.value())),
             _ => (Selector::Itself, Change::Set(self.value())),
         }
@@ -268,7 +272,7 @@ impl Life {
     fn write(&mut self, draw: &mut Draw) {
         let ((path, ranks), mut undoing) = (self.walk(draw), draw.below(4));
         let (kind, place, width, bytes) =
-            (draw.below(18), draw.below(4), 1 + draw.size(300), draw.pick(&SIZES));
+            (draw.below(20), draw.below(4), 1 + draw.size(300), draw.pick(&SIZES));
         let mut repeated = Repeated { kind, place, width, bytes, rng: draw.rng() };
         for _ in 0..=if kind < 10 { draw.size(2000) * 4 / bytes.min(400) } else { 0 } {
             let (selector, change) = repeated.next(self.model.at(&ranks));

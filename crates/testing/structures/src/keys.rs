@@ -22,7 +22,8 @@ pub use value::{Record, Value};
 use crate::draw::Draw;
 use cores::{Cores, DATABASES};
 use keyspace::{
-    locate_in, Access, AccessClock, Cursor, Demand, Key, Keyspace, Pin, Pinned, Victims, View, Worth,
+    locate_in, Access, AccessClock, Cursor, Demand, Key, Keyspace, OwnedValue, Pin, Pinned, Victims, View,
+    Worth,
 };
 use removed::{Name, Unnamed, Unread};
 use slot::{slot_of, Slot, SLOTS_IN_A_ROW};
@@ -232,6 +233,7 @@ impl Keys {
             self.cores.all.iter_mut().for_each(Keyspace::keep_removed);
         }
         let slot = self.any_slot(draw);
+        let copies = self.copy_some(slot, draw);
         let names_if = |is_meant: &dyn Fn(u16, &[u8]) -> bool| -> Vec<Name> {
             self.names()
                 .filter(|&(db, name)| is_meant(db, name))
@@ -271,6 +273,21 @@ impl Keys {
         if is_kept {
             self.unread = Unread::take(&mut self.cores, gone);
         }
+        // Clients often make the same keys again.
+        copies.into_iter().for_each(|((db, name), value, record)| self.put(db, &name, value, record));
+    }
+
+    /// Returns copies of some keys of a slot.
+    fn copy_some(&mut self, slot: Slot, draw: &mut Draw) -> Vec<(Name, OwnedValue, Record)> {
+        let (core, mut copies) = (self.cores.at(slot), Vec::new());
+        for (db, model) in (0..).zip(&self.model) {
+            for name in core.keys_in_slot(db, slot, draw.pick(&[0, 20])) {
+                let entry = core.find(db, core.locate(&name), &name).expect("it was just listed");
+                let (value, record) = (entry.to_owned_record().value, model[&name].1.clone());
+                copies.push(((db, name), value, record));
+            }
+        }
+        copies
     }
 
     /// Evicts keys on the core that has a slot, and returns their names.
@@ -321,6 +338,7 @@ impl Keys {
     pub fn end(mut self, draw: &mut Draw) {
         self.compare(draw);
         self.check_memory(draw);
+        self.check(draw);
         self.cores.all.iter_mut().for_each(Keyspace::flush_all);
         while !self.pins.is_empty() {
             self.unpin();

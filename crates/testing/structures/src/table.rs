@@ -28,13 +28,13 @@ pub fn check(input: &[u8]) {
         _ => tails.get(number),
     };
     while !draw.is_over() {
-        match draw.below(24) {
+        match draw.below(26) {
             0..8 => keys.repeat_command(&Names(pool, &name), &values, draw),
             8..11 => keys.scan(draw),
             11..14 => keys.expire(draw),
             14..17 => keys.move_between_cores(draw),
-            17 => keys.remove_at_once(draw),
-            18 => keys.free(draw),
+            17 | 23 => keys.remove_at_once(draw),
+            18 | 24 => keys.free(draw),
             19 => keys.defragment(draw),
             20 => keys.swap_databases(),
             21 => keys.sample(draw),

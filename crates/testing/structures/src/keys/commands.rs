@@ -61,6 +61,7 @@ impl Keys {
         for number in numbers {
             let (name, now_ms) = (&names.1(number), self.now_ms);
             match kind {
+                5 if it.rng.bool() => self.make_series(name, it),
                 1..6 => self.set(name, it),
                 6 | 7 => self.delete(db, name),
                 8 => self.command(db, name, |view, key, record| {
