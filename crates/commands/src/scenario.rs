@@ -129,7 +129,7 @@ fn row(session: Session, age_s: u64, flags: &'static str) -> ClientRow {
         query_bytes: 0,
         output_bytes: 0,
         memory: 0,
-        traffic: None,
+        traffic: Default::default(),
         flags,
     }
 }

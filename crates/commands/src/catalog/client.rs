@@ -457,6 +457,32 @@ mod tests {
     }
 
     #[test]
+    fn all_lines_have_the_same_fields_whatever_their_values_are() {
+        use crate::state::facts::{LinkClient, PrimaryFacts, ReplicaRow, ReplicationFacts};
+        let mut node = MiniNode::new(&[]);
+        let client = |id| LinkClient { id, ..LinkClient::default() };
+        node.facts(0).replication = Arc::new(ReplicationFacts {
+            replicas: vec![ReplicaRow { client: client(20), ..ReplicaRow::default() }],
+            primary: Some(PrimaryFacts { client: client(21), ..PrimaryFacts::default() }),
+            imports: vec![client(22)],
+            link_up: true,
+            ..Default::default()
+        });
+        let forged = Some(Arc::from(&b"a\0 b=c\nid=99"[..]));
+        let session = &mut node.clients(1).rows[0].session;
+        (session.name, session.lib_name, session.lib_ver) = (forged.clone(), forged.clone(), forged);
+        (session.peer, session.local) = ("/my sockets/a:0".into(), "/my\nsockets/a:0".into());
+        let text = node.run("CLIENT LIST") + &node.run("CLIENT INFO");
+        assert!(text.contains(" addr=/my?sockets/a:0 ") && text.contains(" name=a age="), "{text}");
+        let text = text.replace('"', "").replace("\\n", "\n");
+        let names = |line: &str| -> Vec<String> {
+            line.split(' ').map(|field| field.split_once('=').expect("a field").0.to_owned()).collect()
+        };
+        let lines: Vec<_> = text.lines().map(names).collect();
+        assert!(lines.len() == 8 && lines.iter().all(|line| *line == lines[0]), "{text}");
+    }
+
+    #[test]
     fn links_are_listed_and_closed_as_clients() {
         use crate::state::facts::{LinkClient, PrimaryFacts, ReplicaRow, ReplicationFacts};
         let mut node = MiniNode::new(&[]);

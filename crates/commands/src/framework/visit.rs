@@ -26,8 +26,8 @@ pub struct ClientRow {
     pub output_bytes: usize,
     /// Bytes that the client takes altogether.
     pub memory: usize,
-    /// What has crossed the connection. Links to other nodes do not count that.
-    pub traffic: Option<ClientTraffic>,
+    /// What has crossed the connection. Links to other nodes do not count that, and have zeros.
+    pub traffic: ClientTraffic,
     /// Redis's one-letter flags: `N`, or a combination of others.
     pub flags: &'static str,
 }

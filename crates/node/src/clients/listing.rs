@@ -70,7 +70,7 @@ impl ClientsHere<'_> {
             query_bytes: connection.query_bytes(),
             output_bytes: connection.output_bytes() - in_socket,
             memory: connection.memory(),
-            traffic: Some(ClientTraffic { output, ..connection.traffic }),
+            traffic: ClientTraffic { output, ..connection.traffic },
             flags: match () {
                 () if connection.stage.is_closing() => "c",
                 () if crate::replication::hand_over::is_shown_blocked(connection) || is_paused => "b",

@@ -1,6 +1,6 @@
 //! The links to replicas, to the primary and of imports as clients. The control plane has their sockets, so no core lists them.
 
-use crate::framework::{ClientRow, Table, Visit};
+use crate::framework::{ClientRow, ClientTraffic, Table, Visit};
 use crate::state::facts::LinkClient;
 use crate::state::Session;
 use resp::OwnedBatch;
@@ -24,7 +24,7 @@ pub(super) fn rows(visit: &Visit<'_>) -> Vec<ClientRow> {
             query_bytes: 0,
             output_bytes: client.unsent as usize,
             memory: client.unsent as usize,
-            traffic: None,
+            traffic: ClientTraffic::default(),
             flags,
         }
     };

@@ -1,7 +1,8 @@
 //! CLIENT LIST and CLIENT INFO: a line for each client.
 //!
 //! A line has the fields that Redis 8.8 and Valkey 9.1 share, in their order. Fields that count something that does not exist here
-//! (the memory of MULTI, separate reply buffers) are always zero.
+//! (the memory of MULTI, separate reply buffers) are always zero. Programs read the reply as a table, so all lines have the same
+//! fields, and no value has a separator.
 
 use super::filter::{is_filter, Filter, Purpose};
 use super::tracking::redirection;
@@ -12,7 +13,6 @@ use crate::state::Session;
 use config::Config;
 use resp::{parse_integer, Args, Protocol, Reply};
 use std::io::Write;
-use std::sync::Arc;
 
 /// The types of clients by which LIST and KILL select.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,24 +50,26 @@ impl ClientType {
     }
 }
 
+/// Returns a text as the value of a field. As in Redis, the value ends at a zero byte, behind which a name is not checked.
+/// A blank or a control character, which a user's name or the path of a socket may have, becomes `?`.
+fn value(text: &[u8]) -> impl Iterator<Item = u8> + '_ {
+    let shown = |&byte: &u8| if byte == b' ' || byte.is_ascii_control() { b'?' } else { byte };
+    text.iter().take_while(|&&byte| byte != 0).map(shown)
+}
+
 /// Returns the line of a client. `session` is its newest state, and `running` the length of the command that shows the line,
 /// if the client itself has sent it.
 fn line(row: &ClientRow, session: &Session, config: &Config, running: usize) -> Vec<u8> {
-    let text = |field: &Option<Arc<[u8]>>| -> Vec<u8> { field.as_deref().unwrap_or_default().to_vec() };
-    let (name, lib_name, lib_ver) = (text(&session.name), text(&session.lib_name), text(&session.lib_ver));
+    let [name, lib_name, lib_ver] = [&session.name, &session.lib_name, &session.lib_ver]
+        .map(|text| value(text.as_deref().unwrap_or_default()));
     let subscriptions = session.subscriptions.as_ref();
     let [channels, patterns, shard_channels] =
         subscriptions.map_or([0; 3], |subscriptions| subscriptions.counts());
     let tracking = session.tracker.as_ref().map(|tracker| tracker.options().clone()).unwrap_or_default();
     let mut line = Vec::with_capacity(400);
-    let mut write = |part: std::fmt::Arguments<'_>| {
-        line.write_fmt(part).expect("a vector takes all that is written");
-    };
-    write(format_args!(
-        "id={} addr={} laddr={} fd={} name=",
-        session.id, session.peer, session.local, row.fd
-    ));
-    line.extend_from_slice(&name);
+    line.extend(format!("id={} addr=", session.id).bytes().chain(value(session.peer.as_bytes())));
+    line.extend(" laddr=".bytes().chain(value(session.local.as_bytes())));
+    line.extend(format!(" fd={} name=", row.fd).bytes().chain(name));
     let mut write = |part: std::fmt::Arguments<'_>| {
         line.write_fmt(part).expect("a vector takes all that is written");
     };
@@ -97,21 +99,17 @@ fn line(row: &ClientRow, session: &Session, config: &Config, running: usize) -> 
         " events=r cmd={} user=",
         Table::standard().name_at(session.last_command).unwrap_or("NULL")
     ));
-    line.extend_from_slice(match config.users().get(session.user) {
+    line.extend(value(match config.users().get(session.user) {
         _ if ClientType::of(row, session) == ClientType::Primary => b"(superuser)",
         Some(user) => user.name(),
         None => b"(deleted)",
-    });
+    }));
     let protocol = if session.protocol == Protocol::Resp3 { 3 } else { 2 };
     line.extend(format!(" redir={} resp={protocol} lib-name=", redirection(&tracking)).bytes());
-    line.extend_from_slice(&lib_name);
-    line.extend_from_slice(b" lib-ver=");
-    line.extend_from_slice(&lib_ver);
-    if let Some(ClientTraffic { input, output, commands }) = row.traffic {
-        let ended = commands.saturating_sub(u64::from(running > 0));
-        line.extend(format!(" tot-net-in={input} tot-net-out={output} tot-cmds={ended}").bytes());
-    }
-    line.push(b'\n');
+    line.extend(lib_name.chain(" lib-ver=".bytes()).chain(lib_ver));
+    let ClientTraffic { input, output, commands } = row.traffic;
+    let ended = commands.saturating_sub(u64::from(running > 0));
+    line.extend(format!(" tot-net-in={input} tot-net-out={output} tot-cmds={ended}\n").bytes());
     line
 }
 
@@ -126,7 +124,7 @@ pub(in crate::catalog) fn line_of_session(session: &Session, config: &Config) ->
         query_bytes,
         output_bytes,
         memory,
-        traffic: None,
+        traffic: ClientTraffic::default(),
         flags: "N",
     };
     let mut line = line(&row, session, config, 0);
