@@ -59,6 +59,16 @@ pub fn count(client: &mut Client, section: &str, field: &str) -> u64 {
     text.parse().unwrap_or_else(|_| panic!("{field} of INFO {section} is {text:?}"))
 }
 
+/// Returns how many keys a node has in all databases, with those that it hides from clients.
+pub fn stored_keys(client: &mut Client) -> u64 {
+    let text = client.call(&["INFO", "keyspace", "memory"]).text();
+    let keys = |line: &str| {
+        let count = line.strip_prefix("hidden_keys:").or_else(|| Some(line.split_once(":keys=")?.1))?;
+        count.split(',').next()?.parse::<u64>().ok()
+    };
+    text.lines().filter_map(keys).sum()
+}
+
 /// Waits until a replica's link is up and the replica has applied everything that its primary has sent.
 #[track_caller]
 pub fn wait_in_sync(primary: &mut Client, replica: &mut Client) {

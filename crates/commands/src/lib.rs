@@ -45,7 +45,7 @@ pub use admin::slot_export::begin_export;
 pub use admin::{debug, monitor};
 pub use application::scripting;
 pub use catalog::info::{
-    add_parked_cores, needs_hub, needs_no_counters, report, shows_clients, whole_report,
+    add_parked_cores, needs_all_slots, needs_hub, needs_no_counters, report, shows_clients, whole_report,
 };
 pub use catalog::{acl_catalog, carried, problems, TABLE};
 pub use data::json::KEEPS_EMPTIED;

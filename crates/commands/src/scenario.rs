@@ -160,7 +160,8 @@ impl MiniNode {
         let authenticated = !config.users().need_login();
         let databases = config.usable_databases();
         let cores = (0..CORES).map(|core| {
-            let keyspace = Keyspace::new(Setup { core, cores: CORES, databases, hash_seed: 1 });
+            let keyspace =
+                Keyspace::in_node(&node.memory, Setup { core, cores: CORES, databases, hash_seed: 1 });
             let mut facts = CoreFacts { node: node.clone(), active_expire: true, ..CoreFacts::default() };
             facts.totals.by_command = vec![CommandCounters::default(); Table::standard().len()];
             let ids: &[u64] = if core == 0 { &[CALLER, 10] } else { &[8, 9] };

@@ -28,12 +28,7 @@ impl Tables {
         self.0[group].as_ref().map_or(&[], |tables| &tables[..])
     }
 
-    /// Returns the tables of all groups that ever had a key.
-    pub fn iter(&self) -> impl Iterator<Item = &Table> {
-        self.0.iter().flatten().flat_map(|tables| tables.iter())
-    }
-
-    /// Returns the same, each with its slot.
+    /// Returns the tables of all groups that ever had a key, each with its slot.
     pub fn numbered(&self) -> impl Iterator<Item = (Slot, &Table)> {
         let numbered = (0..GROUPS).flat_map(|group| (group * GROUP..).zip(self.of_group(group)));
         numbered.filter_map(|(index, table)| Some((Slot::new(index as u16)?, table)))
@@ -75,6 +70,7 @@ pub(crate) struct Database {
     next_expiries: [u64; GROUPS],
     pub keys: usize,
     pub volatile: usize,
+    pub partly: PartlyVolatile,
 }
 
 impl Database {
@@ -89,6 +85,7 @@ impl Database {
             next_expiries: [u64::MAX; GROUPS],
             keys: 0,
             volatile: 0,
+            partly: PartlyVolatile::NONE,
         })
     }
 
@@ -101,6 +98,7 @@ impl Database {
         self.volatile = self.volatile + table.volatile as usize - old.volatile as usize;
         let group = &mut self.volatile_groups[slot.index() / GROUP];
         *group = *group + table.volatile as usize - old.volatile as usize;
+        self.partly = self.partly + table.partly - old.partly;
         let group = &mut self.partly_groups[slot.index() / GROUP];
         *group = *group + table.partly - old.partly;
         if table.volatile > 0 {
@@ -116,7 +114,10 @@ impl Database {
         std::mem::swap(&mut self.slots.0[group], &mut other.slots.0[group]);
         self.labels.exchange_group(&mut other.labels, group);
         std::mem::swap(&mut self.next_expiries[group], &mut other.next_expiries[group]);
-        std::mem::swap(&mut self.partly_groups[group], &mut other.partly_groups[group]);
+        let partly = (self.partly_groups[group], other.partly_groups[group]);
+        (other.partly_groups[group], self.partly_groups[group]) = partly;
+        self.partly = self.partly + partly.1 - partly.0;
+        other.partly = other.partly + partly.0 - partly.1;
         (other.groups[group], self.groups[group]) = keys;
         (other.volatile_groups[group], self.volatile_groups[group]) = volatile;
         self.keys = self.keys + keys.1 - keys.0;
@@ -128,7 +129,8 @@ impl Database {
     /// Counts a key anew that has or had parts with an expiry.
     #[inline(never)]
     pub fn recount_parts(&mut self, slot: Slot, before: Volatility, after: Volatility) {
-        for counts in [&mut self.slots[slot.index()].partly, &mut self.partly_groups[slot.index() / GROUP]] {
+        let (table, group) = (&mut self.slots[slot.index()], &mut self.partly_groups[slot.index() / GROUP]);
+        for counts in [&mut table.partly, group, &mut self.partly] {
             *counts = *counts + after.counts() - before.counts();
         }
     }
@@ -176,5 +178,6 @@ impl Database {
             assert_eq!(counted, (keys, volatile, partly));
         }
         assert_eq!((self.keys, self.volatile), (self.groups.iter().sum(), self.volatile_groups.iter().sum()));
+        assert_eq!(self.partly, self.partly_groups.iter().fold(PartlyVolatile::NONE, |sum, it| sum + *it));
     }
 }

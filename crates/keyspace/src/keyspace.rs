@@ -27,6 +27,7 @@ use crate::pin::{Pin, Pinned, Pins};
 use crate::place::{hash, locate_in, Key, Place};
 use crate::record::{Boxed, Draft, Record, Unlinked};
 use crate::table::Table;
+use crate::tally::Tally;
 use crate::value::{AccessClock, Form, NewValue, OwnedRecord, Progress, Replaced, ValueRef, INLINE_MAX};
 use crate::volatile::Volatility;
 use crate::watch::Watch;
@@ -158,6 +159,7 @@ pub struct Keyspace {
     pub(crate) observer: Observer,
     pub(crate) pins: Pins,
     pub(crate) biggest: Biggest,
+    pub(crate) tally: Tally,
     pub(crate) compression: Compression,
     /// The adaptive policy of eviction, while it is in force.
     pub(crate) adaptive: Option<Box<Adaptive>>,
@@ -190,6 +192,7 @@ impl Keyspace {
             observer: Observer::default(),
             pins: Pins::default(),
             biggest: Biggest::default(),
+            tally: Tally::new(node.tally(), setup.databases),
             compression: Compression::default(),
             adaptive: None,
         }
@@ -790,7 +793,7 @@ impl Keyspace {
         self.keep_all_pinned(|_, of| of == slot);
         self.watch.lose(slot);
         self.replacements += 1;
-        let LentSlot { parts, labels, pins, large, .. } = self.detach(slot);
+        let LentSlot { parts, labels, pins, large, .. } = self.take_out(slot);
         self.garbage.labels.extend(labels.into_iter().map(|(_, labels)| labels));
         self.memory.join_large(slot, large);
         self.pins.join(pins);

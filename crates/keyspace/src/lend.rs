@@ -88,6 +88,14 @@ fn rows_of(slices: u64, cores: u8) -> impl Iterator<Item = Slot> {
 impl Keyspace {
     /// Takes a slot out of all databases, so that it can be sent to another core.
     pub fn detach(&mut self, slot: Slot) -> LentSlot {
+        self.report_changes();
+        let lent = self.take_out(slot);
+        self.tally.handle_departure(&lent.parts);
+        lent
+    }
+
+    /// Takes a slot out of all databases. Its keys count as deleted.
+    pub(crate) fn take_out(&mut self, slot: Slot) -> LentSlot {
         self.compress_all_written();
         let (mut parts, mut labels) = (Vec::new(), Vec::new());
         for (db, database) in self.databases.iter_mut().enumerate() {
@@ -119,6 +127,7 @@ impl Keyspace {
         self.pins.join(lent.pins);
         self.biggest.join(lent.big);
         self.observer.join(lent.changes);
+        self.tally.handle_arrival(&lent.parts);
         for (db, labels) in lent.labels {
             *self.database(db).labels.of_mut(lent.slot) = labels;
         }
@@ -137,7 +146,7 @@ impl Keyspace {
         }
         LentKeys {
             watch: self.watch.split_off(SlotSet::full),
-            databases: self.databases.iter_mut().map(Option::take).collect(),
+            databases: self.hand_over_keys(|keys| keys.databases.iter_mut().map(Option::take).collect()),
             big: self.biggest.leave(|_| true),
             changes: self.take_changes(),
             ..self.hull(self.slices())
@@ -188,7 +197,7 @@ impl Keyspace {
     pub fn borrow_all(&mut self, mut lent: LentKeys) -> LentKeys {
         self.join(&mut lent);
         lent.replacements = self.replacements;
-        self.exchange_rows(&mut lent);
+        self.hand_over_keys(|keys| keys.exchange_rows(&mut lent));
         lent
     }
 
@@ -210,7 +219,7 @@ impl Keyspace {
         if lent.are_replaced {
             lent.garbage = self.take_garbage(lent.slices);
         }
-        self.exchange_rows(&mut lent);
+        self.hand_over_keys(|keys| keys.exchange_rows(&mut lent));
         lent
     }
 
@@ -218,7 +227,7 @@ impl Keyspace {
     pub fn take_back_all(&mut self, mut lent: LentKeys) {
         self.join(&mut lent);
         debug_assert!(lent.home == self.setup().core, "they belong to core {}", lent.home);
-        self.databases = lent.databases;
+        self.hand_over_keys(|keys| keys.databases = lent.databases);
         if lent.are_replaced {
             self.replacements += 1;
             self.revisit_begun_tables();

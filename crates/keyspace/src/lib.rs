@@ -35,6 +35,7 @@ mod sizes;
 mod slice;
 mod spot;
 mod table;
+mod tally;
 #[cfg(test)]
 mod tests;
 #[cfg(test)]
@@ -70,6 +71,7 @@ pub use sizes::Sizes;
 pub use slice::Slice;
 pub use spot::Spot;
 pub use table::{prefetch, prefetch_for_write};
+pub use tally::KeyCounts;
 pub use value::{
     AccessClock, Form, NewValue, OwnedRecord, OwnedValue, Progress, Readable, Replaced, StrRef, ValueRef,
     ValueType, INLINE_MAX,

@@ -9,6 +9,7 @@
 use crate::entry::Entry;
 use crate::keyspace::Keyspace;
 use crate::value::ValueType;
+use slot::Slot;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// So many keys are looked at, about. That takes a millisecond or two.
@@ -43,24 +44,25 @@ impl Sizes {
 }
 
 impl Keyspace {
-    /// Adds the counts of this core.
-    pub fn count_sizes(&self, sizes: &mut Sizes) {
-        let all: usize = self.databases.iter().flatten().map(|database| database.keys).sum();
+    /// Adds the counts of this core, for the slots that `is_counted` accepts.
+    pub fn count_sizes(&self, is_counted: impl Fn(Slot) -> bool + Copy, sizes: &mut Sizes) {
+        let keys_of = |db| self.count_keys_in(db, is_counted).keys as usize;
+        let keys: Vec<usize> = (0..self.setup().databases).map(keys_of).collect();
+        let all: usize = keys.iter().sum();
         sizes.is_estimated |= all > MOST_KEYS;
         let mut big = BTreeSet::new();
-        for key in self.biggest() {
+        for key in self.biggest().filter(|big| is_counted(slot::slot_of(big.key))) {
             let class = self.find(key.db, self.locate(key.key), key.key).and_then(class_of);
             class.into_iter().for_each(|class| sizes.add(key.db, class, 1));
             big.insert((key.db, key.key));
         }
-        for (db, database) in (0..).zip(&self.databases) {
-            let Some(database) = database.as_ref().filter(|database| database.keys > 0) else { continue };
-            let wanted = (database.keys * MOST_KEYS).div_ceil(all).min(database.keys);
+        for (db, keys) in (0..).zip(keys).filter(|(_, keys)| *keys > 0) {
+            let wanted = (keys * MOST_KEYS).div_ceil(all).min(keys);
             let (mut sample, mut seen, mut passed) = (BTreeMap::new(), 0, 0);
-            for table in database.slots.iter().filter(|table| table.keys > 0) {
-                let before = passed * wanted / database.keys;
+            for table in self.tables_in(db, is_counted) {
+                let before = passed * wanted / keys;
                 passed += table.keys as usize;
-                table.visit_some(0, passed * wanted / database.keys - before, |record| {
+                table.visit_some(0, passed * wanted / keys - before, |record| {
                     if !big.contains(&(db, record.key())) {
                         seen += 1;
                         class_of(record.entry())
@@ -69,7 +71,7 @@ impl Keyspace {
                     }
                 });
             }
-            let others = (database.keys - big.iter().filter(|(of, _)| *of == db).count()) as u64;
+            let others = (keys - big.iter().filter(|(of, _)| *of == db).count()) as u64;
             for (class, count) in sample {
                 sizes.add(db, class, (count * others + seen / 2) / seen);
             }
@@ -92,7 +94,7 @@ mod tests {
 
     fn strings(keyspace: &Keyspace, db: u16) -> (Vec<(u64, u64)>, bool) {
         let mut sizes = Sizes::default();
-        keyspace.count_sizes(&mut sizes);
+        keyspace.count_sizes(|_| true, &mut sizes);
         (sizes.of(db, ValueType::String).collect(), sizes.is_estimated)
     }
 

@@ -7,16 +7,13 @@
 //! Active expiry and defragmentation go on where they were, so they come to an end however often a slice moves.
 
 use crate::biggest::Coverage;
-use crate::database::GROUP;
 use crate::defragment::Round;
 use crate::expire::BegunTables;
 use crate::keyspace::Keyspace;
 use crate::lend::LentKeys;
 use crate::memory::SliceMemory;
 use crate::removed::RemovedTable;
-use crate::volatile::PartlyVolatile;
 use slot::Slot;
-use std::ops::Add;
 
 /// All that a keyspace has of one slice. A `Slice` that is dropped leaks its large values.
 #[must_use]
@@ -48,25 +45,6 @@ impl Keyspace {
     #[inline]
     pub fn holds(&self, slot: Slot) -> bool {
         self.memory.holds(slot)
-    }
-
-    /// Returns how many keys of a slice are here in a database, and how many of them have an expiry, or fields with one.
-    pub fn count_slice(&self, db: u16, slice: u8) -> (usize, usize) {
-        let Some(database) = &self.databases[usize::from(db)] else { return (0, 0) };
-        let groups = || slot::rows_of(slice, self.setup().cores).map(|first| first.index() / GROUP);
-        (groups().map(|at| database.groups[at]).sum(), groups().map(|at| database.volatile_groups[at]).sum())
-    }
-
-    /// Counts the keys of a database whose parts have an expiry: those of one slice, or all that are here.
-    pub fn count_partly_volatile(&self, db: u16, slice: Option<u8>) -> PartlyVolatile {
-        let Some(database) = &self.databases[usize::from(db)] else { return PartlyVolatile::NONE };
-        let groups = &database.partly_groups;
-        match slice {
-            Some(slice) => slot::rows_of(slice, self.setup().cores)
-                .map(|first| groups[first.index() / GROUP])
-                .fold(PartlyVolatile::NONE, Add::add),
-            None => groups.iter().copied().fold(PartlyVolatile::NONE, Add::add),
-        }
     }
 
     /// Returns a test for the slots of some slices.

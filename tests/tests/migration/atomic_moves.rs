@@ -3,7 +3,7 @@
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{add_replica, await_synchronization, join_halves, my_id, own_all_slots};
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::{count, info, wait_in_sync, Stream};
+use ringslot_tests::replicas::{count, info, stored_keys, wait_in_sync, Stream};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::values::args;
@@ -41,8 +41,7 @@ fn two_primaries(program: &Program) -> (Server, Server) {
 
 /// Returns how many keys a node has, shown or not.
 fn stored(server: &Server) -> u64 {
-    let line = info(&mut server.client(), "keyspace", "db0");
-    line.split([',', '=']).nth(1).map_or(0, |keys| keys.parse().expect("a number"))
+    stored_keys(&mut server.client())
 }
 
 fn call(client: &mut Client, command: &str) -> Value {
@@ -87,6 +86,8 @@ fn a_replica_applies_and_hides_an_import_and_its_journal_does_the_same() {
     let own = Value::Array(vec![Value::Bulk(OF_SECOND.into())]);
     wait::until(PATIENCE, || (call(&mut client, "DBSIZE") == Value::Integer(1)).then_some(()))
         .expect("they are hidden");
+    assert!(info(&mut client, "keyspace", "db0").starts_with("keys=1,"));
+    assert_eq!(count(&mut client, "memory", "hidden_keys"), 2);
     assert_eq!(call(&mut client, "KEYS *"), own);
     assert_eq!(call(&mut client, "SCAN 0 COUNT 100").items()[1], own);
     assert_eq!(call(&mut client, "CLUSTER COUNTKEYSINSLOT 0"), Value::Integer(0));

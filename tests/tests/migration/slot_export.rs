@@ -126,9 +126,7 @@ fn assert_equal(twin: &Server, other: &Server) {
 
 /// Returns how many keys a node has in all databases, shown or not.
 fn stored(server: &Server) -> u64 {
-    let info = call(&mut server.client(), "INFO keyspace").text();
-    let keys = |line: &str| line.split_once(":keys=")?.1.split(',').next()?.parse::<u64>().ok();
-    info.lines().filter_map(keys).sum()
+    ringslot_tests::replicas::stored_keys(&mut server.client())
 }
 
 /// Returns the fields of a node's newest job.

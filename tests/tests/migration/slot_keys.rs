@@ -3,7 +3,7 @@
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::nodes::{add_replica, agree, await_synchronization, line_of, my_id, redis_cli_ok, AGREE};
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::{info, wait_in_sync};
+use ringslot_tests::replicas::{info, stored_keys, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{wait, with_peers, with_reference_and_peers};
@@ -64,10 +64,9 @@ fn key(number: usize) -> String {
     format!("{{b}}:{number}")
 }
 
-/// Returns how many keys a node has, in all slots. INFO also counts those that a replica hides.
+/// Returns how many keys a node has, in all slots, with those that a replica hides.
 fn count(server: &Server) -> usize {
-    let line = info(&mut server.client(), "keyspace", "db0");
-    line.split(['=', ',']).nth(1).map_or(0, |keys| keys.parse().expect("a number"))
+    stored_keys(&mut server.client()) as usize
 }
 
 #[track_caller]

@@ -4,6 +4,7 @@ use std::fs;
 
 use crate::replicating::sync_commit::{await_info, served, setup, NEVER};
 use ringslot_tests::nodes::{join_halves, my_id, AGREE};
+use ringslot_tests::replicas::stored_keys;
 use ringslot_tests::server::Server;
 use ringslot_tests::wait;
 
@@ -42,7 +43,7 @@ fn asked() -> (Server, Server) {
 
 /// Checks that the key leaves the target, and is in a file then.
 fn await_saved(target: &Server) {
-    let is_empty = || (!target.client().call(&["INFO", "keyspace"]).text().contains("keys=")).then_some(());
+    let is_empty = || (stored_keys(&mut target.client()) == 0).then_some(());
     wait::until(AGREE, is_empty).expect("the import is deleted");
     let paths = fs::read_dir(target.dir()).expect("it is there").map(|entry| entry.expect("an entry").path());
     let file = paths.filter(|path| path.to_string_lossy().contains("stray-keys-")).max().expect("a file");

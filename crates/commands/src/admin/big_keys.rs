@@ -3,6 +3,7 @@
 //! Each core keeps a list of its biggest keys all the time ([`Keyspace::biggest`](keyspace::Keyspace::biggest)), so the
 //! command looks at no other key.
 
+use crate::admin::totals::counted_slots;
 use crate::error::CommandError;
 use crate::framework::extension::type_name;
 use crate::framework::table::{Command, EveryCore, Flags, Run, Trait};
@@ -22,6 +23,7 @@ pub const TABLE: &[Command] = &[Command::container(
         Command::running("bigkeys|get", Run::EveryCore(GET))
             .arity(-2)
             .with_trait(Trait::LooksAtAllKeys)
+            .with_trait(Trait::CountsBySlot)
             .with_trait(Trait::SkipsParkedCores)
             .flags(&[Flags::ADMIN, Flags::LOADING, Flags::STALE]),
         Command::running("bigkeys|help", Run::Here(help)).arity(2).flags(&[Flags::LOADING, Flags::STALE]),
@@ -48,7 +50,9 @@ fn count(args: Args<'_>) -> Result<usize> {
 }
 
 fn get_here(visit: &mut Visit<'_>, _: Args<'_>, gathered: &mut Gathered) {
-    gathered.keys.extend(visit.keyspace.biggest().map(|big| RankedKey {
+    let is_counted = counted_slots(visit.facts, None);
+    let shown = visit.keyspace.biggest().filter(|big| is_counted(slot::slot_of(big.key)));
+    gathered.keys.extend(shown.map(|big| RankedKey {
         db: big.db,
         name: big.key.to_vec(),
         figure: big.bytes as u64,

@@ -83,6 +83,7 @@ pub const TABLE: &[Command] = &[Command::container(
         on_cluster("cluster|slaves", replicas).arity(3).flags(ADMIN).tips(VARIES),
         Command::running("cluster|slot-stats", Run::EveryCore(crate::admin::slot_stats::SLOT_STATS))
             .with_trait(Trait::LooksAtAllKeys)
+            .with_trait(Trait::CountsBySlot)
             .arity(-4)
             .flags(QUIET)
             .tips(&["nondeterministic_output", "request_policy:all_shards"]),

@@ -110,11 +110,11 @@ fn stats(cx: &mut Exec<'_>, _: Args<'_>, gathered: Gathered, reply: &mut Reply) 
 
 /// Returns the fields of MEMORY STATS, with the names and in the order of Redis.
 fn stats_of(gathered: &Gathered, figures: &Figures) -> Vec<(String, Figure)> {
-    let keys: u64 = gathered.totals.databases.iter().map(|row| row.keys).sum();
-    let databases = gathered.totals.databases.iter().enumerate().filter(|(_, row)| row.keys > 0);
+    let keys: u64 = gathered.totals.databases.iter().map(|row| row.counts.keys).sum();
+    let databases = gathered.totals.databases.iter().enumerate().filter(|(_, row)| row.counts.keys > 0);
     let databases = databases.map(|(db, row)| {
         // The cores know the size of all tables together.
-        let part = u128::from(figures.tables) * u128::from(row.keys) / u128::from(keys.max(1));
+        let part = u128::from(figures.tables) * u128::from(row.counts.keys) / u128::from(keys.max(1));
         (format!("db.{db}"), Figure::Tables(part as u64))
     });
     let bytes = |name: &str, bytes: u64| (name.to_string(), Figure::Bytes(bytes as i64));

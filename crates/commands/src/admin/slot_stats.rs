@@ -108,7 +108,7 @@ fn check(cx: &Exec<'_>, args: Args<'_>) -> Result {
     Request::parse(cx, args).map(|_| ())
 }
 
-/// Adds what this core knows. The keys of a slot in all databases are counted where they are, also while the slot is lent.
+/// Adds what this core knows. A slot counts with its keys in all databases.
 fn visit(visit: &mut Visit<'_>, _: Args<'_>, gathered: &mut Gathered) {
     gathered.slots.resize(SLOT_COUNT, SlotFigures::default());
     let databases = visit.keyspace.databases_with_keys();

@@ -1,7 +1,27 @@
 //! The counters and sizes of one core, as INFO and MEMORY add them up.
+//!
+//! The counts of keys are the node's tally, which has each key once however slots are lent meanwhile. Where some slots are left out
+//! ([`leaves_out_slots`]), they are the sum of the visits, each of which waits for the slots that its core has lent.
 
 use crate::framework::{Gathered, Visit};
+use crate::state::facts::CoreFacts;
 use crate::statistics::{CoreRow, DatabaseRow};
+use keyspace::KeyCounts;
+use slot::Slot;
+
+/// Returns whether the keys of some slots may not count: a client asks for one `slice`, or the node hides keys.
+pub(crate) fn leaves_out_slots(facts: &CoreFacts, slice: Option<u8>) -> bool {
+    slice.is_some() || facts.hiding().is_some()
+}
+
+/// Returns a test for the slots whose keys count, as for DBSIZE.
+pub(crate) fn counted_slots(facts: &CoreFacts, slice: Option<u8>) -> impl Fn(Slot) -> bool + Copy + '_ {
+    let (hiding, cores) = (facts.hiding(), facts.node.cores);
+    move |slot| {
+        slice.is_none_or(|slice| slot::home_of(slot, cores) == slice)
+            && hiding.is_none_or(|it| !it.hides(slot))
+    }
+}
 
 /// Adds the counters of one core. Keys are counted only in `slice`, if there is one, as DBSIZE does at the port of a core.
 pub(crate) fn add_core(visit: &mut Visit<'_>, slice: Option<u8>, gathered: &mut Gathered) {
@@ -21,8 +41,11 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, slice: Option<u8>, gathered: &mut 
     totals.table_memory = memory.tables;
     totals.mapped_memory = memory.mapped;
     totals.unused_memory = memory.unused;
-    let databases = visit.keyspace.setup().databases;
-    totals.databases = (0..databases).map(|db| database(visit, db, slice, &mut totals.stale)).collect();
+    if let Some(routing) = visit.facts.hiding() {
+        let hidden = |db| visit.keyspace.count_keys_in(db, |slot| routing.hides(slot)).keys;
+        totals.hidden_keys = (0..visit.keyspace.setup().databases).map(hidden).sum();
+    }
+    gathered.totals.databases = add_keys(visit, slice, &mut gathered.seen_keys, &mut totals.stale);
     totals.by_core = vec![CoreRow {
         core: visit.core,
         busy: visit.facts.busy,
@@ -43,22 +66,39 @@ pub(crate) fn add_core(visit: &mut Visit<'_>, slice: Option<u8>, gathered: &mut 
     gathered.totals.by_core.sort_by_key(|row| row.core);
 }
 
-/// Returns the figures of a database. Adds to `stale` how many keys with an expiry it has looked at, and how many of them
-/// have expired.
-fn database(visit: &Visit<'_>, db: u16, slice: Option<u8>, stale: &mut (u64, u64)) -> DatabaseRow {
+/// Adds the keys of one core to those that the visits have `seen`. Returns the figures of the node, if this visit is the last.
+fn add_keys(
+    visit: &mut Visit<'_>,
+    slice: Option<u8>,
+    seen: &mut Vec<DatabaseRow>,
+    stale: &mut (u64, u64),
+) -> Vec<DatabaseRow> {
+    let leaves_out = leaves_out_slots(visit.facts, slice);
+    seen.resize(visit.keyspace.setup().databases.into(), DatabaseRow::default());
+    for (db, row) in (0..).zip(seen.iter_mut()) {
+        let counts = match leaves_out {
+            true => visit.keyspace.count_keys_in(db, counted_slots(visit.facts, slice)),
+            false => visit.keyspace.count_keys(db),
+        };
+        row.counts = row.counts + counts;
+        if counts.expires > 0 {
+            let remaining_ms = average_ttl_ms(visit, db, stale).saturating_mul(counts.expires);
+            row.remaining_ms = row.remaining_ms.saturating_add(remaining_ms);
+        }
+    }
+    let tally = visit.keyspace.count_keys_of_node();
+    let row = |(seen, counts): (&DatabaseRow, KeyCounts)| match leaves_out {
+        true => *seen,
+        false => DatabaseRow { counts, remaining_ms: seen.average_ttl_ms().saturating_mul(counts.expires) },
+    };
+    seen.iter().zip(tally).map(row).collect()
+}
+
+/// Returns the average time that the keys of a database with an expiry have left. Adds to `stale` how many of them it has looked at,
+/// and how many of those have expired.
+fn average_ttl_ms(visit: &Visit<'_>, db: u16, stale: &mut (u64, u64)) -> u64 {
     /// The average is that of a sample, as in Redis.
     const SAMPLE: usize = 64;
-    let (keys, volatile) = match slice {
-        Some(slice) => visit.keyspace.count_slice(db, slice),
-        None => (visit.keyspace.len(db), visit.keyspace.volatile_len(db)),
-    };
-    let partly = visit.keyspace.count_partly_volatile(db, slice);
-    let expires = volatile as u64 - u64::from(partly.lasting);
-    let row =
-        DatabaseRow { keys: keys as u64, expires, remaining_ms: 0, volatile_hashes: partly.hashes.into() };
-    if expires == 0 {
-        return row;
-    }
     let now_ms = visit.now.unix_ms();
     let (mut seen, mut remaining) = (0_u64, 0_u64);
     visit.keyspace.scan(db, keyspace::Cursor::START, 0..slot::SLOT_COUNT as u16, SAMPLE, |entry| {
@@ -69,5 +109,5 @@ fn database(visit: &Visit<'_>, db: u16, slice: Option<u8>, stale: &mut (u64, u64
         }
     });
     stale.0 += seen;
-    DatabaseRow { remaining_ms: remaining.checked_div(seen).unwrap_or(0).saturating_mul(expires), ..row }
+    remaining.checked_div(seen).unwrap_or(0)
 }

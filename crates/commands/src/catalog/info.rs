@@ -11,13 +11,14 @@ pub mod report;
 mod sync_commit;
 
 use crate::admin::memory::figures::{bytes, ratio, Figures};
-use crate::admin::totals::add_core;
+use crate::admin::totals::{add_core, counted_slots, leaves_out_slots};
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::{Exec, Gathered, Table, Visit};
 use crate::state::command_log::LogKind;
 use crate::state::facts::{CoreFacts, DiskFault, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, WriteFacts};
 use crate::state::health::Verdict;
+use crate::state::Session;
 use crate::statistics::{Latencies, Totals};
 use config::{Config, Id};
 use keyspace::{Sizes, ValueType};
@@ -47,7 +48,7 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
         gathered.latencies.add(&visit.facts.latencies);
     }
     if wanted.names.contains(KEYSIZES) {
-        visit.keyspace.count_sizes(&mut gathered.sizes);
+        visit.keyspace.count_sizes(counted_slots(visit.facts, visit.only_core()), &mut gathered.sizes);
     }
     add_core(visit, visit.only_core(), gathered);
 }
@@ -127,6 +128,15 @@ pub fn needs_hub(row: &Command, args: Args<'_>) -> bool {
 pub fn shows_clients(row: &Command, args: Args<'_>) -> bool {
     let shows_them = |wanted: Wanted| wanted.has("clients") || wanted.has("memory");
     row.has(Trait::ShowsMemory) || row.name == "info" && shows_them(Wanted::parse(args))
+}
+
+/// Whether the visits of this command look at the keys slot by slot, and so have to wait for slots that are lent.
+pub fn needs_all_slots(row: &Command, args: Args<'_>, session: &Session, facts: &CoreFacts) -> bool {
+    if !row.has(Trait::SumsCounters) {
+        return row.has(Trait::CountsBySlot) || row.has(Trait::ShowsMemory) && leaves_out_slots(facts, None);
+    }
+    let wanted = Wanted::parse(args);
+    wanted.names.contains(KEYSIZES) || wanted.has("keyspace") && leaves_out_slots(facts, session.only_core())
 }
 
 /// Whether any core can answer this command alone. It is an INFO whose sections have no counters of cores.
@@ -344,6 +354,7 @@ fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("lazyfree_pending_objects", totals.to_be_freed);
     report.field("lazyfreed_objects", totals.lazily_freed);
     report.field("out_of_memory", u8::from(cx.facts.is_out_of_memory));
+    report.field("hidden_keys", totals.hidden_keys);
     report.field("compressed_values", bytes(totals.compressed.values));
     report.field("compressed_plain_bytes", bytes(totals.compressed.plain));
     report.field("compressed_stored_bytes", bytes(totals.compressed.stored));
@@ -757,13 +768,13 @@ fn cluster(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
 fn keyspace_section(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
     report.section("Keyspace");
     for (db, row) in totals.databases.iter().enumerate() {
-        if row.keys > 0 {
+        if row.counts.keys > 0 {
             // redis_exporter ignores a line with more than four columns, so there is no room for Redis's `subexpiry`.
             let columns = [
-                ("keys", row.keys),
-                ("expires", row.expires),
-                ("avg_ttl", row.remaining_ms.checked_div(row.expires).unwrap_or(0)),
-                ("keys_with_volatile_items", row.volatile_hashes),
+                ("keys", row.counts.keys),
+                ("expires", row.counts.expires),
+                ("avg_ttl", row.average_ttl_ms()),
+                ("keys_with_volatile_items", row.counts.volatile_hashes),
             ];
             report.row("db", db, columns.map(|(name, number)| (name, number.into())));
         }

@@ -221,6 +221,8 @@ pub struct Gathered {
     pub numbered: Vec<(u64, Vec<u8>)>,
     /// The counters of all cores, added (INFO).
     pub totals: crate::statistics::Totals,
+    /// The keys that the visits have seen, by database. `totals` has the figures that follow from these.
+    pub seen_keys: Vec<crate::statistics::DatabaseRow>,
     /// The times of all cores' commands (LATENCY HISTOGRAM, INFO latencystats).
     pub latencies: crate::statistics::Latencies,
     /// How many values there are of each size (INFO keysizes).

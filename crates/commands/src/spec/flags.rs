@@ -153,6 +153,8 @@ pub enum Trait {
     ReachesOtherDatabases,
     /// The command looks at the keys of every core, one core after the other.
     LooksAtAllKeys,
+    /// The command gathers figures of single slots or keys, so each visit waits for the slots that its core has lent.
+    CountsBySlot,
     /// The command visits the cores only for their keys, so parked cores sleep on.
     SkipsParkedCores,
     /// The command adds up the counters of the cores, so a stored sum can stand for those that are parked.

@@ -16,14 +16,17 @@ pub struct CommandCounters {
 /// The figures of one database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DatabaseRow {
-    /// All keys.
-    pub keys: u64,
-    /// Keys with an expiry.
-    pub expires: u64,
-    /// An estimate of the sum of their remaining times.
+    /// How many keys the database has.
+    pub counts: keyspace::KeyCounts,
+    /// An estimate of the sum of the remaining times of the keys with an expiry.
     pub remaining_ms: u64,
-    /// Hashes that have a field with an expiry.
-    pub volatile_hashes: u64,
+}
+
+impl DatabaseRow {
+    /// Returns the average of those times.
+    pub fn average_ttl_ms(&self) -> u64 {
+        self.remaining_ms.checked_div(self.counts.expires).unwrap_or(0)
+    }
 }
 
 /// The figures of one core, as INFO shows them.
@@ -190,8 +193,10 @@ pub struct Totals {
     pub script_memory: u64,
     /// Bytes that Lua uses on cores that have functions and no scripts.
     pub function_memory: u64,
-    /// The figures of each database.
+    /// The keys of the whole node, by database. [`Totals::add`] leaves them as they are.
     pub databases: Vec<DatabaseRow>,
+    /// Keys that clients do not see, because their slots are being imported or belong to another shard.
+    pub hidden_keys: u64,
     /// Counters of each command, in the order of the table.
     pub by_command: Vec<CommandCounters>,
     /// Figures of each core, in order. Only INFO fills this list: its visit of a core adds the core's row.
@@ -298,12 +303,7 @@ impl Totals {
         self.unused_memory += other.unused_memory;
         self.script_memory += other.script_memory;
         self.function_memory += other.function_memory;
-        add_each(&mut self.databases, &other.databases, |a, b| {
-            a.keys += b.keys;
-            a.expires += b.expires;
-            a.remaining_ms = a.remaining_ms.saturating_add(b.remaining_ms);
-            a.volatile_hashes += b.volatile_hashes;
-        });
+        self.hidden_keys += other.hidden_keys;
         add_each(&mut self.by_command, &other.by_command, |a, b| {
             a.calls += b.calls;
             a.rejected += b.rejected;

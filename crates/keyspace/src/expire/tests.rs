@@ -71,9 +71,9 @@ fn check(keys: &Keyspace, model: &Model) {
     assert_eq!(&found, model);
     assert_eq!(keys.volatile_len(0), volatile);
     let hashes = || model.values().filter(|(_, fields)| fields.values().any(Option::is_some));
-    let counts = keys.count_partly_volatile(0, None);
-    assert_eq!(counts.hashes as usize, hashes().count());
-    assert_eq!(counts.lasting as usize, hashes().filter(|(expiry, _)| expiry.is_none()).count());
+    let counts = keys.count_keys(0);
+    assert_eq!(counts.volatile_hashes as usize, hashes().count());
+    assert_eq!(volatile - counts.expires as usize, hashes().filter(|(expiry, _)| expiry.is_none()).count());
 }
 
 #[test]

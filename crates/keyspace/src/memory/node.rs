@@ -8,6 +8,7 @@
 
 use super::{Arena, COMMON};
 use crate::adaptive;
+use crate::tally::NodeTally;
 use compression::Learner;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,6 +25,7 @@ pub struct NodeMemory {
     common: Arc<Mutex<Arena>>,
     adaptive: Arc<adaptive::Shared>,
     learner: Arc<Learner>,
+    tally: NodeTally,
     is_filled_by_copies: Arc<AtomicBool>,
 }
 
@@ -43,6 +45,7 @@ impl Default for NodeMemory {
             common: Arc::new(Mutex::new(Arena::new(COMMON, 1))),
             adaptive: Arc::default(),
             learner: Arc::default(),
+            tally: Arc::default(),
             is_filled_by_copies: Arc::default(),
         }
     }
@@ -66,6 +69,11 @@ impl NodeMemory {
     /// Returns what the cores share under the adaptive policy of eviction.
     pub(crate) fn adaptive(&self) -> &Arc<adaptive::Shared> {
         &self.adaptive
+    }
+
+    /// Returns the counts of the node's keys.
+    pub(crate) fn tally(&self) -> &NodeTally {
+        &self.tally
     }
 
     /// Returns the dictionaries of compression.

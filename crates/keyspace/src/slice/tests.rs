@@ -71,7 +71,8 @@ fn expiry_reaches_the_end_of_a_table_that_moves_after_each_step() {
         cores.0[core].active_expire(10, 40, |_| true, |_, _, _| ());
     }
     let left = count as usize / 10 * 9;
-    assert_eq!([0, 1].map(|slice| cores.0[1].count_slice(0, slice)), [(0, 0), (left, left)]);
+    let counts = [0, 1].map(|slice| cores.0[1].count_keys_in(0, cores.0[1].slots_of(1 << slice)));
+    assert_eq!(counts.map(|it| (it.keys as usize, it.expires as usize)), [(0, 0), (left, left)]);
 }
 
 #[test]

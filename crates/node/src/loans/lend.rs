@@ -32,7 +32,7 @@ use crate::message::{Batch, Lent, Message, Returned};
 use crate::order::share::{ChangedKey, Loan, Task};
 use crate::replication::log_backlog;
 use crate::table;
-use crate::waits::{Queue, Wait};
+use crate::waits::{Event, Queue, Wait};
 use commands::budget::Overdrawn;
 use commands::table::Trait;
 use commands::{Command, Run, Session};
@@ -216,6 +216,10 @@ impl Core {
 
     /// At the place of a loan: locks this core's slots for it.
     pub(crate) fn lend(&mut self, loan: Arc<Loan>) {
+        if self.tours.awaits_slots() {
+            // Loans that overlap would keep the tour waiting for ever.
+            self.locks.close();
+        }
         if self.locks.is_closed() || self.engine.gates().busy_script.is_some() {
             return self.answer_loan(&loan, Vec::new(), true);
         }
@@ -266,6 +270,7 @@ impl Core {
                 lent.push((slot, self.engine.keyspace.detach(slot)));
             }
         }
+        self.tours.handle_lent_slots(lent.len());
         self.answer_loan(&loan, lent, false);
     }
 
@@ -429,7 +434,11 @@ impl Core {
                 self.preparation().write_huge(huge);
             }
         }
-        self.locks.release(slots.into_iter());
+        self.locks.release(slots.iter().copied());
+        if self.tours.handle_returned_slots(slots.len()) {
+            self.locks.open();
+            self.wake(Event::KeysAtHome);
+        }
     }
 }
 

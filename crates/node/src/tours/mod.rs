@@ -51,6 +51,10 @@ pub struct Tours {
     away: usize,
     all_keys: AllKeys,
     has_lent_keys: bool,
+    /// How many slots of this core are lent one by one.
+    lent_slots: usize,
+    /// Whether a tour that is held up waits for these.
+    awaits_slots: bool,
 }
 
 impl Tours {
@@ -105,6 +109,34 @@ impl Tours {
     /// Keeps a tour until all keys are at home.
     pub fn hold_up(&mut self, tour: Box<Tour>) {
         self.held_up.push_back(tour);
+    }
+
+    /// Keeps a tour until no slot of this core is lent.
+    pub fn hold_up_for_slots(&mut self, tour: Box<Tour>) {
+        self.awaits_slots = true;
+        self.hold_up(tour);
+    }
+
+    /// Whether a tour waits for lent slots.
+    #[inline]
+    pub fn awaits_slots(&self) -> bool {
+        self.awaits_slots
+    }
+
+    /// Whether some slots of this core are lent.
+    pub fn has_lent_slots(&self) -> bool {
+        self.lent_slots > 0
+    }
+
+    /// Counts slots that leave this core for a loan.
+    pub fn handle_lent_slots(&mut self, count: usize) {
+        self.lent_slots += count;
+    }
+
+    /// Counts slots that are back. Returns whether tours have waited for just that.
+    pub fn handle_returned_slots(&mut self, count: usize) -> bool {
+        self.lent_slots -= count;
+        self.lent_slots == 0 && std::mem::take(&mut self.awaits_slots)
     }
 
     /// Takes the tours that were held up.

@@ -14,6 +14,8 @@
 //! 1. The words of what a tour changed are logged by the first core alone, and sealed before the tour
 //!    goes on: whatever follows the tour on any core has a higher number. A tour that names the keys which it deletes has
 //!    each core log its own.
+//! 2. An unlocked tour that counts slot by slot waits at a core until the slots are back that the core has lent. The core begins
+//!    no further loan meanwhile, and serves all other commands.
 
 use crate::clients::inquiry::finish_report;
 use crate::clients::listing::ClientsHere;
@@ -193,6 +195,21 @@ impl Core {
         are_away && tour.called_off.is_none() && is_free && looks()
     }
 
+    /// Rule 2: whether a tour has to wait for slots that this core has lent.
+    fn lacks_slots(&self, tour: &Tour) -> bool {
+        let Batch { commands, session, next, .. } = &*tour.batch;
+        let needs_all = || {
+            let args = commands.args(*next);
+            table()
+                .find(args)
+                .is_some_and(|(_, row)| commands::needs_all_slots(row, args, session, self.facts()))
+        };
+        self.tours.has_lent_slots()
+            && tour.called_off.is_none()
+            && matches!(tour.purpose, Purpose::Command)
+            && needs_all()
+    }
+
     /// Whether a tour has to wait for room, which the replies of earlier tours have taken since it was admitted.
     fn has_lost_room(&self, tour: &Tour) -> bool {
         let Batch { commands, session, next, .. } = &*tour.batch;
@@ -212,6 +229,9 @@ impl Core {
                 Some(is_function) => tour.called_off = Some(CalledOff::BusyScript(is_function)),
                 None => return self.tours.hold_up(tour),
             }
+        }
+        if self.lacks_slots(&tour) {
+            return self.tours.hold_up_for_slots(tour);
         }
         if self.id == 0 && tour.called_off.is_none() && self.has_lost_room(&tour) {
             tour.called_off = Some(CalledOff::ForAMoment);

@@ -137,12 +137,12 @@ pub enum Event {
     KeyReleased(Hold),
     /// Busy keys may have become another's business: slots have a new owner, or databases are exchanged.
     KeysChangeHands,
-    /// All keys of this core, and no others, are here.
+    /// The keys or slots that this core has lent are back, or it has given back those of others.
     KeysAtHome,
     /// A script has passed `busy-reply-threshold`: commands that wait for it are refused.
     ScriptIsStuck,
-    /// The other cores have had the turn for which these batches have waited.
-    Heard(VecDeque<Box<Batch>>),
+    /// The other cores have had the turn for which this batch has waited.
+    Heard(Box<Batch>),
 }
 
 /// The batches in all [`Queue`]s of a core, first come first served.

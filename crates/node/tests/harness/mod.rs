@@ -231,6 +231,11 @@ impl Node {
         true
     }
 
+    /// Takes the oldest message between cores, so that later ones pass it.
+    pub fn take_message(&mut self) -> Message {
+        self.messages.pop_front().expect("a message is under way").2
+    }
+
     /// A turn of a core that gets all its messages only after it has run this input.
     pub fn deliver_after(&mut self, number: u8, input: impl FnOnce(&mut Core)) {
         let (own, others) =
