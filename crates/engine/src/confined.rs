@@ -19,7 +19,7 @@
 //! In doubt a script is not confined, which costs time and changes no result. The engine checks each command of a confined script
 //! all the same, and refuses one that breaks rule 3. The fuzz target `confined` compares the verdict with what Lua does.
 
-mod tokens;
+pub(crate) mod tokens;
 
 use commands::table::{Flags, Trait};
 use commands::Table;

@@ -132,6 +132,8 @@ pub enum FromControl {
     CountKeys(u64, Option<Slot>),
     /// A question of the hub with this number, which [`ToReplication::Keys`] answers.
     TellKeys(u64),
+    /// Messages have come from another node. Answer when all cores have read what clients have sent to them.
+    AwaitSubscribers,
     /// Give these to clients of this core. They come from another node.
     Push(Vec<Arc<Push>>),
     /// Tell clients that have asked for it about slots on their way.
@@ -179,6 +181,8 @@ pub enum ToCluster {
     AskForPart(Box<PartRequest>),
     /// Clients have published these.
     Publish(Vec<Published>),
+    /// The answer to [`FromControl::AwaitSubscribers`].
+    SubscribersKnown,
     /// Writes are held back here.
     WritesHeld(WritesHeld),
     /// The core has so many keys.

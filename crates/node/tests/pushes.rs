@@ -2,7 +2,8 @@
 
 use crate::harness::{brief, key_of, Node};
 use commands::Now;
-use node::{ConnId, Core};
+use node::{ConnId, Core, Errand, FromControl, ToCluster, ToControl};
+use resp::OwnedBatch;
 use std::sync::Arc;
 
 /// Sends a line as a command, and returns all that the client has got since the last look, in one line.
@@ -29,43 +30,106 @@ fn messages_reach_the_subscribers_of_all_cores() {
     assert_eq!(node.replies(0), b"");
 }
 
+/// Lets core 0 take turns for a minute, while core 1 is busy and reads nothing.
+fn pass_a_minute_on_core_0(node: &mut Node) {
+    for _ in 0..6 {
+        node.pass_ms(10_000);
+        node.tick(0);
+    }
+}
+
 /// Client 1 does not wait for the reply of SUBSCRIBE, and its core has not read it when client 0 publishes.
 #[test]
-fn a_message_waits_for_a_subscription_that_was_not_read() {
-    let (channel, text): (&[u8], &[u8]) = (b"news", b"x");
-    let publish: &[&[u8]] = &[b"PUBLISH", channel, text];
-    let transaction: &[&[&[u8]]] = &[&[b"MULTI"], publish, &[b"EXEC"]];
-    let cases = [(&[publish][..], ":1\r\n"), (transaction, "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n")];
-    for (commands, replies) in cases {
-        let mut node = Node::new(2);
+fn a_message_waits_for_a_subscription_that_a_busy_core_has_not_read() {
+    let key = key_of(0, "k");
+    let code = "#!lua name=l\nredis.register_function('f', function() return redis.call('publish', 'news', 'x') end)";
+    let script = "return(redis.call(ARGV[1],'news','x'))";
+    for (events, subscription, lines, reply) in [
+        ("", "SUBSCRIBE news", "PUBLISH news x", ":1"),
+        ("", "PSUBSCRIBE n*", "SET KEY 1, PUBLISH news x", ":1"),
+        ("", "SSUBSCRIBE news", "SPUBLISH news x", ":1"),
+        ("", "SUBSCRIBE news", "MULTI, SET KEY 1, PUBLISH news x, EXEC", ":1"),
+        ("", "SUBSCRIBE news", "EVAL SCRIPT 1 KEY publish", ":1"),
+        ("", "SUBSCRIBE news", "EVALSHA SHA 0 publish", ":1"),
+        ("", "SUBSCRIBE news", "MULTI; EVALSHA SHA 1 KEY publish; EXEC", ":1"),
+        ("", "SUBSCRIBE news", "FCALL f 1 KEY", ":1"),
+        ("K$", "SUBSCRIBE __keyspace@0__:KEY", "SET KEY 1", "+OK"),
+        ("Ex", "SUBSCRIBE __keyevent@0__:expired", "SET KEY 1 PX 1", "+OK"),
+    ] {
+        let mut node = Node::started_with(2, None, &["--notify-keyspace-events", events]);
+        assert_eq!(node.ask(0, &["FUNCTION", "LOAD", code]), "$1\r\nl\r\n");
+        let sha = node.ask(0, &["SCRIPT", "LOAD", script])[5..45].to_owned();
+        let bytes = |line: &str| {
+            let line = line.replace("KEY", &key).replace("SCRIPT", &format!("\"{script}\""));
+            format!("{}\r\n", line.replace(" SHA", &format!(" {sha}")).replace(", ", "\r\n")).into_bytes()
+        };
         node.unread = 1 << 1;
-        node.send(0, commands);
-        let mut answer = node.replies(0);
-        assert!(!answer.ends_with(b":1\r\n"), "nobody has subscribed yet");
-        node.send(1, &[&[b"SUBSCRIBE", channel]]);
+        lines.split("; ").for_each(|line| node.receive(0, &bytes(line)));
+        pass_a_minute_on_core_0(&mut node);
+        node.receive(1, &bytes(subscription));
+        node.unread = 0;
         node.settle();
-        answer.extend(node.replies(0));
-        assert_eq!(String::from_utf8_lossy(&answer), replies);
-        assert!(node.replies(1).ends_with(b"$1\r\nx\r\n"));
+        node.pass_ms(2);
+        node.play_ticks(1);
+        let (answer, heard) = (node.text(0), node.text(1));
+        assert!(answer.ends_with(&format!("{reply}\r\n")), "{lines}: {answer}");
+        assert_eq!(heard.matches("message\r\n").count(), 1, "{lines}: {heard}");
     }
 }
 
 #[test]
-fn a_message_does_not_wait_for_a_core_that_is_busy_for_long() {
-    let mut node = Node::new(2);
-    let core = &mut node.cores[0];
-    let at = |ms: u64| Now { unix_us: 1_700_000_000_000_000 + 1_000 * ms };
-    core.begin_turn(at(0));
-    core.handle_received(ConnId(0), b"PUBLISH a x\r\n");
-    core.set_unread(1 << 1);
-    core.run_runnable();
-    let is_answered = |core: &mut Core, ms: u64| {
-        core.begin_turn(at(ms));
-        core.handle_timer();
-        core.poll_send().is_some()
-    };
-    assert!(!is_answered(core, 99));
-    assert!(is_answered(core, 100));
+fn only_commands_that_could_miss_a_subscriber_wait_for_a_busy_core() {
+    let (result, other) = (key_of(0, "result"), key_of(0, "other"));
+    let silent = format!("EVAL \"for i = 1, 2 do redis.call('incr', KEYS[1]) end\" 1 {other}");
+    for (line, waits) in [
+        (format!("GET {result}"), true),
+        ("PUBSUB NUMSUB news".into(), true),
+        (format!("GET {other}"), false),
+        (silent, false),
+        ("PING".into(), false),
+    ] {
+        let mut node = Node::new(2);
+        node.unread = 1 << 1;
+        node.receive(0, format!("MULTI\r\nSET {result} 1\r\nPUBLISH news x\r\nEXEC\r\n").as_bytes());
+        assert_eq!(node.exchange(2, &format!("{line}\r\n")).is_empty(), waits, "{line}");
+        node.settle();
+        node.replies(2);
+        assert_eq!(node.exchange(2, &format!("GET {result}\r\n")), "$1\r\n1\r\n", "the mark has ended");
+    }
+}
+
+/// Core 1 has answered the publisher's question, and is busy again when the SUBSCRIBE comes.
+#[test]
+fn a_client_that_subscribes_while_a_publisher_waits_finds_the_result_or_gets_the_message() {
+    let (mut node, key) = (Node::new(2), key_of(0, "k"));
+    node.unread = 1 << 1;
+    node.receive(0, format!("MULTI\r\nSET {key} 1\r\nPUBLISH news x\r\nEXEC\r\n").as_bytes());
+    assert!(node.deliver(1));
+    node.turn(1, |_| ());
+    node.receive(2, format!("GET {key}\r\n").as_bytes());
+    assert!(node.deliver(0));
+    assert!(node.text(0).ends_with(":0\r\n"));
+    node.receive(1, b"SUBSCRIBE news\r\n");
+    node.settle();
+    assert_eq!(node.text(2), "$1\r\n1\r\n");
+}
+
+/// The message comes at the end of a long turn of the subscriber's core, which is the only one.
+#[test]
+fn messages_of_a_primary_and_of_the_bus_wait_until_the_core_has_read() {
+    let mut node = Node::new(1);
+    node.unread = 1;
+    let errand = Errand { commands: OwnedBatch::of(&["PUBLISH", "news", "x"]), ..Errand::default() };
+    node.turn(0, |core| {
+        core.handle_control(FromControl::Run(Box::new(errand)));
+        core.handle_control(FromControl::AwaitSubscribers);
+    });
+    assert!(node.told.is_empty());
+    assert!(node.exchange(0, "SUBSCRIBE news\r\n").ends_with("$1\r\nx\r\n"));
+    assert!(node
+        .told
+        .iter()
+        .any(|(_, told)| matches!(told, ToControl::Cluster(ToCluster::SubscribersKnown))));
 }
 
 #[test]

@@ -250,6 +250,35 @@ fn subscribers_on_all_cores_get_messages_in_one_order() {
     }
 }
 
+/// The node of the subscriber is busy from before the SUBSCRIBE until after the message has come, by the bus or from its primary.
+#[test]
+fn a_message_of_another_node_reaches_a_subscription_that_was_not_read() {
+    let assert_is_heard = |publisher: &Server, busy: &Server| {
+        let (mut sleeper, mut subscriber, mut publisher) = (busy.client(), busy.client(), publisher.client());
+        // Nodes drop messages while their links are being made.
+        subscriber.call(&["SUBSCRIBE", "first"]);
+        wait::until(AGREE, || {
+            publisher.call(&["PUBLISH", "first", "first"]);
+            subscriber.has_reply().then_some(())
+        })
+        .expect("messages come");
+        sleeper.send(&["DEBUG", "SLEEP", "0.3"]).expect("the server listens");
+        // If the node is not asleep by then, the message has to come all the more.
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        subscriber.send(&["SUBSCRIBE", "result"]).expect("the server listens");
+        publisher.call(&["PUBLISH", "result", "done"]);
+        while next(&mut subscriber) != "done" {}
+    };
+    let [first, second] = [1, 2].map(|cores| Setup::subject(cores).cluster().start());
+    nodes::join_halves(&first, &second);
+    assert_is_heard(&first, &second);
+    assert_is_heard(&second, &first);
+    let [primary, replica] = [1, 1].map(|cores| Setup::subject(cores).start());
+    replica.client().call(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]).ok();
+    replicas::wait_in_sync(&mut primary.client(), &mut replica.client());
+    assert_is_heard(&primary, &replica);
+}
+
 /// Many clients send SUBSCRIBE and go on with another connection, which may belong to another core.
 #[test]
 fn a_client_need_not_wait_for_the_confirmation() {
@@ -262,21 +291,14 @@ fn a_client_need_not_wait_for_the_confirmation() {
         let (subscriber, channel) = (&mut subscribers[round % 8], format!("job:{round}"));
         subscriber.send(&["SUBSCRIBE", &channel]).expect("the server listens");
         let publisher = &mut publishers[round / 8 % 4];
-        let began = std::time::Instant::now();
         let receivers = match round % 2 {
             0 => publisher.call(&["PUBLISH", &channel, "done"]),
             _ => publisher.pipeline(&[vec!["MULTI"], vec!["PUBLISH", &channel, "done"], vec!["EXEC"]])[2]
                 .items()[0]
                 .clone(),
         };
-        // PUBLISH does not wait for a core that gets no processor for 100 ms.
-        let expected = match receivers == Value::Integer(0) && began.elapsed().as_millis() >= 99 {
-            true => &["subscribe", "unsubscribe"][..],
-            false => {
-                assert_eq!(receivers, Value::Integer(1), "{channel}");
-                &["subscribe", "message", "unsubscribe"]
-            }
-        };
+        assert_eq!(receivers, Value::Integer(1), "{channel}");
+        let expected = ["subscribe", "message", "unsubscribe"];
         subscriber.send(&["UNSUBSCRIBE"]).expect("the server listens");
         let words = expected.iter().map(|_| subscriber.try_read().expect("a reply").items()[0].text());
         assert_eq!(words.collect::<Vec<_>>(), expected);

@@ -26,7 +26,7 @@ const fn listens(name: &'static str, handler: Handler) -> Command {
 }
 
 const fn looks(name: &'static str, handler: Handler) -> Command {
-    Command::running(name, Run::Here(handler)).flags(LOOKS)
+    Command::running(name, Run::Here(handler)).flags(LOOKS).with_trait(Trait::NeedsSubscribers)
 }
 
 /// The commands of publish and subscribe.

@@ -72,6 +72,7 @@ pub const TABLE: &[Command] = &[Command::container(
             .arity(-3)
             .flags(OWN)
             .with_trait(Trait::KeepsCaching)
+            .with_trait(Trait::NeedsSubscribers)
             .for_session(),
         here("client|trackinginfo", tracking::trackinginfo)
             .arity(2)

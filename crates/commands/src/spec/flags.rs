@@ -185,6 +185,8 @@ pub enum Trait {
     AnswersByPush,
     /// The command sends messages to those who subscribe.
     Publishes,
+    /// The command shows subscriptions of other clients, or relies on them.
+    NeedsSubscribers,
     /// The command subscribes to the channels that it names.
     Subscribes,
     /// The command subscribes to the patterns that it names.

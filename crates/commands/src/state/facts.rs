@@ -7,6 +7,7 @@ mod applied;
 mod bus;
 mod certificates;
 mod client_cores;
+mod marked_slots;
 mod persistence;
 mod replication;
 mod role;
@@ -20,6 +21,7 @@ pub use self::applied::{Applied, Versions};
 pub use self::bus::BusFacts;
 pub use self::certificates::{CertificateFacts, Certificates};
 pub use self::client_cores::{ClientCores, ClientFlags, MoveCheck};
+pub use self::marked_slots::{MarkedSlots, Marks};
 pub use self::persistence::{AsideFacts, AsideSet, JournalFacts, PersistenceFacts, WriteFacts};
 pub use self::replication::{
     FailoverState, LinkClient, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, ReplicationFacts, SyncFacts,
@@ -65,6 +67,8 @@ pub struct NodeFacts {
     pub scripts: Arc<crate::state::Scripts>,
     /// Who listens to what.
     pub audience: Arc<crate::state::subscribers::Audience>,
+    /// The slots for which a command is under way that publishes.
+    pub marked_slots: Arc<MarkedSlots>,
     /// How far the indexes are built, and their memory.
     pub index_status: Arc<crate::state::search::IndexStatus>,
     /// The cursors of FT.AGGREGATE.

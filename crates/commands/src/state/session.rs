@@ -124,8 +124,8 @@ pub struct Session {
     pub transaction: Option<Box<Transaction>>,
     /// The keys that the client watches, if any.
     pub watched: Option<Box<Watched>>,
-    /// Whether all cores have read what clients had sent to them, so that the next command may publish.
-    pub may_publish: bool,
+    /// Whether the other cores have had a turn to evict keys since the client's last command.
+    pub has_awaited_eviction: bool,
     /// Whether a transaction runs. Its commands wait for nothing: they are answered as if their time were over.
     pub in_exec: bool,
     /// Whether a script calls the commands.
@@ -270,7 +270,7 @@ impl Session {
             unsubscribed_at: 0,
             transaction: None,
             watched: None,
-            may_publish: false,
+            has_awaited_eviction: false,
             awaited_libraries: 0,
             awaited_definitions: 0,
             in_exec: false,

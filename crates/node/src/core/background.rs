@@ -89,8 +89,6 @@ impl Core {
     /// A tick.
     pub fn handle_timer(&mut self) {
         self.upkeep.was_idle = false;
-        let impatient = self.hearing.poll_impatient(self.engine.now().unix_ms());
-        self.let_publish(impatient);
         for cut in self.tours.take_cuts() {
             self.start_cut(cut);
         }

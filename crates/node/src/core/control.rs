@@ -7,6 +7,7 @@ use crate::control::{FromControl, ToAdmin, ToCluster, ToReplication};
 use crate::ids::ConnId;
 use crate::output::Output;
 use crate::pushes::deliver;
+use crate::pushes::hearing::Waiter;
 use crate::relocation::missed_pushes::Via;
 use crate::replication::{cut, lost_slots};
 use crate::searches::Searches;
@@ -58,7 +59,7 @@ impl Core {
             FromControl::MigrateConnections(count) => self.engine.set_migrate_connections(count),
             FromControl::DropSlots(slots) => self.roles.pending.drops.push(slots),
             FromControl::AwaitDrops(version) => self.roles.awaited_drops.push(version),
-            FromControl::Run(errand) => self.departures.push_back(errand.start(self.id, self.cores)),
+            FromControl::Run(errand) => self.start_errand(*errand),
             FromControl::Cut(cut) => self.start_cut(cut),
             FromControl::SnapshotTaken { id, bytes } => self.engine.snapshots.handle_taken(id, bytes),
             FromControl::EndSnapshot(id) => self.engine.snapshot_work().end(id),
@@ -78,6 +79,7 @@ impl Core {
                 self.missed_pushes.count_from_bus(pushes.len());
                 self.deliver(Via::Bus, &pushes);
             }
+            FromControl::AwaitSubscribers => self.hearing.wait(Waiter::Bus),
             FromControl::SlotsMove(notice) => self.tell_of_moves(&notice),
         }
         self.run_ready();

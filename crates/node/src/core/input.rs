@@ -22,6 +22,7 @@ use crate::output::Output;
 use crate::replication::log_backlog;
 use crate::table;
 use cluster::LogLevel;
+use commands::table::Trait;
 use engine::Outcome;
 use engine::{Found, How};
 use keyspace::{are_equal, Key};
@@ -260,12 +261,16 @@ impl Core {
 
     /// Runs the commands of a batch that was parsed from `bytes`, or gives them to whom they concern.
     fn execute_chunk(&mut self, connection: &mut Connection, bytes: &[u8], scratch: &mut Scratch) {
+        self.look_up(connection.session.db, bytes, scratch);
+        let has_other_readers = self.cores > 1 && !self.facts().node.client_cores.is_only_reader(self.id);
+        if has_other_readers && self.await_subscribers(connection, bytes, scratch) {
+            return;
+        }
         if connection.delay != Delay::None && !scratch.batch.is_empty() {
             let late = self.depart(connection, scratch.batch.to_owned(bytes, 0));
             return self.departures.push_back(late);
         }
         log_backlog::limit_turn(&mut self.engine);
-        self.look_up(connection.session.db, bytes, scratch);
         // The next command from which on it may be of use to divide them.
         let mut divisible = 0;
         let is_alone = self.homes.are_all_at(self.id);
@@ -285,7 +290,13 @@ impl Core {
             true => connection.out.held() + self.flow.replies_kept(),
             false => usize::MAX,
         };
+        // To divide the commands between two messages would take an entry for each few of them.
+        let publishes = |found: &Found| found.row.is_some_and(|(_, row)| row.has(Trait::Publishes));
+        let first_message = if is_alone { None } else { scratch.found.iter().position(publishes) };
         for i in 0..scratch.found.len() {
+            if first_message == Some(i) && self.departs_as_mixed(connection, bytes, scratch, i) {
+                return self.engine.measure_unread();
+            }
             if connection.out.held() >= rests_from {
                 self.engine.measure_unread();
                 return self.defer(connection, scratch.batch.to_owned(bytes, i), 0);
@@ -329,6 +340,24 @@ impl Core {
             let no_commands = self.depart(connection, resp::OwnedBatch::new());
             self.departures.push_back(no_commands);
         }
+    }
+
+    /// Makes a batch of the commands from the `from`-th on, if one loan is best for them. Returns whether it did.
+    fn departs_as_mixed(
+        &mut self,
+        connection: &mut Connection,
+        bytes: &[u8],
+        scratch: &Scratch,
+        from: usize,
+    ) -> bool {
+        let mixed =
+            Mixed::find((&self.engine, &self.homes, self.id), &connection.session, bytes, scratch, from);
+        if mixed.until > 0 {
+            let mut rest = self.depart(connection, scratch.batch.to_owned(bytes, from));
+            rest.mixed = mixed;
+            self.departures.push_back(rest);
+        }
+        mixed.until > 0
     }
 
     /// Finds the rows of all commands and the places of their first keys, whose tables it prefetches. What is as in the

@@ -64,6 +64,7 @@ use crate::outbox::Outbox;
 use crate::output::Output;
 use crate::parking::{Coordinator, Participant, COORDINATOR};
 use crate::plain::PlainClients;
+use crate::pushes::publishers::Publishers;
 use crate::pushes::{hearing, Pushes};
 use crate::relocation::missed_pushes::MissedPushes;
 use crate::relocation::slot_notices::SlotNotices;
@@ -153,6 +154,7 @@ pub struct Core {
     pub(crate) waiters: Waiters,
     pub(crate) blocked: Blocked,
     pub(crate) hearing: hearing::Hearing,
+    pub(crate) publishers: Publishers,
     /// Keys whose writes wait.
     pub(crate) busy: Busy,
     pub(crate) migrations: Migrations,
@@ -239,6 +241,7 @@ impl Core {
             waiters: Waiters::default(),
             blocked: Blocked::default(),
             hearing: hearing::Hearing::default(),
+            publishers: Publishers::default(),
             busy: Busy::default(),
             migrations: Migrations::default(),
             memory: Memory::new(setup.core, setup.cores),
@@ -415,7 +418,8 @@ impl Core {
             Message::Claimed(claimed) => self.claim_answered(*claimed),
             Message::Read(number) => self.hearing.handle_request(from, number, self.round),
             Message::HasRead(number) => {
-                self.hearing.handle_answer(from, number).into_iter().for_each(|heard| self.let_publish(heard))
+                let heard = self.hearing.handle_answer(from, number);
+                self.let_publish(heard)
             }
             Message::WritesDone(by, version) => self.handle_writes_done(by, version),
             Message::Move(message) => self.moves().handle_message(from, *message),

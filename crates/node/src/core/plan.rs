@@ -169,9 +169,6 @@ impl Planner<'_> {
         match () {
             () if has_keys && row.reach.is_some() && !self.is_alone() => Plan::Detour(Detour::Reach),
             () if has_keys && row.further.is_some() => self.with_further_keys(session.db, row, args),
-            () if row.has(Trait::Publishes) && !session.is_decided() && self.listens(session) => {
-                Plan::wait(Wait::Subscribers)
-            }
             () if row.has(Trait::Publishes) => self.behind_script(),
             () => Plan::Run,
         }
@@ -237,9 +234,8 @@ impl Planner<'_> {
     fn place_transaction(&self, session: &Session) -> Plan {
         let Some(transaction) = &session.transaction else { return Plan::Run };
         let watched = session.watched.as_deref();
-        let listens = transaction.publishes && self.listens(session);
         if transaction.runs_at(watched, self.is_alone()) != RunsAt::Keys {
-            return if listens { Plan::wait(Wait::Subscribers) } else { HOME };
+            return HOME;
         }
         let all = |f: &mut dyn FnMut(&[u8])| {
             transaction.for_each(0, |_, row, args| {
@@ -254,7 +250,6 @@ impl Planner<'_> {
             None => first_slot(&all).map_or(self.behind_script(), |first| self.several_slots(&all, first)),
         };
         match plan {
-            Plan::Run | Plan::Detour(Detour::Lock) if listens => Plan::wait(Wait::Subscribers),
             // With locks it waits for busy keys before its first command. Without a key it has nothing to lock. One of the
             // keys may be on its way to another node, and is looked for when the locks are there.
             Plan::Run if !self.busy.is_empty() && !self.all_held && first_slot(&all).is_some() => LOCK,
@@ -269,13 +264,6 @@ impl Planner<'_> {
     /// Whether this core is the only one: all slots are at home here.
     fn is_alone(&self) -> bool {
         self.engine.keyspace.setup().cores == 1
-    }
-
-    /// Whether a command of this session that publishes has to wait until others are heard.
-    pub fn listens(&self, session: &Session) -> bool {
-        !self.all_held
-            && !session.may_publish
-            && !self.engine.facts().node.client_cores.is_only_reader(self.here())
     }
 
     #[inline]

@@ -1,18 +1,21 @@
 //! The moments at which a core delivers pushes. `crate::pushes::deliver` has the rules, which are cited here.
 
 use super::Core;
-use crate::clients::connection::{select, Connection};
+use crate::clients::connection::{select, Connection, Whereabouts};
+use crate::clients::scratch::Scratch;
 use crate::control::ToCluster;
 use crate::ids::ConnId;
-use crate::message::Batch;
 use crate::pushes::deliver::{self, copy_unsent, Delivery};
+use crate::pushes::hearing::Waiter;
 use crate::pushes::Post;
 use crate::relocation::missed_pushes::Via;
-use crate::waits::Event;
+use crate::replication::errand::Errand;
+use crate::waits::{Event, Wait};
 use cluster::SlotNotice;
+use commands::statistics::WaitReason;
 use commands::subscribers::{Push, Receivers};
 use cross_core::order::Place;
-use std::collections::VecDeque;
+use resp::OwnedBatch;
 use std::sync::Arc;
 
 impl Core {
@@ -156,24 +159,71 @@ impl Core {
         self.hearing.set_unread(cores);
     }
 
-    /// Lets publishers go on whose subscribers are all known (`crate::pushes::hearing`). To be called when the turn's input is read.
-    pub(crate) fn go_on_publishing(&mut self) {
-        if self.hearing.is_empty() {
-            return;
+    /// Keeps the parsed commands of a connection if they have to wait for the other cores to read. Returns whether it did.
+    pub(crate) fn await_subscribers(
+        &mut self,
+        connection: &mut Connection,
+        bytes: &[u8],
+        scratch: &Scratch,
+    ) -> bool {
+        let found = scratch.found.iter().enumerate();
+        let commands = found.filter_map(|(at, found)| Some((found.row?.1, scratch.batch.args(bytes, at))));
+        let waits = self.hearing.admitted != Some(connection.id)
+            && self.publishers.handle_commands((connection.id, &connection.session), commands, &self.engine);
+        if waits {
+            let commands = scratch.batch.to_owned(bytes, 0);
+            (connection.whereabouts, connection.flow.departed) = (Whereabouts::Away, commands.memory());
+            self.hearing.wait(Waiter::Commands(connection.id, commands, self.now().unix_us));
         }
-        for batches in self.hearing.answer_requests(self.round, &self.relocation, &mut self.outbox) {
-            self.let_publish(batches);
-        }
-        if self.hearing.has_new() {
-            self.relocation.show(self.connections.len());
-            let batches = self.hearing.ask_cores(self.round, &self.homes, &self.engine, &mut self.outbox);
-            batches.into_iter().for_each(|batches| self.let_publish(batches));
+        waits
+    }
+
+    /// Starts an errand. A core that has been busy gets one before it has read what its clients have sent meanwhile.
+    pub(crate) fn start_errand(&mut self, errand: Errand) {
+        let batch = errand.start(self.id, self.cores);
+        match !self.is_loading() && self.publishers.handle_errand(batch.conn, &batch.commands, &self.engine) {
+            true => self.park(batch, Wait::Subscribers),
+            false => self.departures.push_back(batch),
         }
     }
 
-    /// Runs batches that have waited for other cores to read.
-    pub(crate) fn let_publish(&mut self, batches: VecDeque<Box<Batch>>) {
-        self.wake(Event::Heard(batches));
-        self.run_ready();
+    /// Lets publishers go on whose subscribers are all known (`crate::pushes::hearing`). To be called when the turn's input is read.
+    pub(crate) fn go_on_publishing(&mut self) {
+        if !self.hearing.is_empty() {
+            let heard = self.hearing.answer_requests(self.round, &self.relocation, &mut self.outbox);
+            self.let_publish(heard);
+        }
+        if self.hearing.has_new() {
+            self.relocation.show(self.connections.len());
+            let heard = self.hearing.ask_cores(self.round, &self.homes, &self.engine, &mut self.outbox);
+            self.let_publish(heard);
+        }
+        self.publishers.end_marks(&self.connections);
+    }
+
+    /// Lets those go on that have waited for the cores to read.
+    pub(crate) fn let_publish(&mut self, heard: Vec<Waiter>) {
+        for waiter in heard {
+            match waiter {
+                Waiter::Commands(conn, commands, since_us) => {
+                    let waited_us = self.now().unix_us.saturating_sub(since_us);
+                    self.engine.totals_mut().waits.count(WaitReason::OtherCores, waited_us);
+                    self.run_heard(conn, commands);
+                }
+                Waiter::Batch(batch) => self.wake(Event::Heard(batch)),
+                Waiter::Bus => self.outbox.tell(ToCluster::SubscribersKnown),
+            }
+            self.run_ready();
+        }
+    }
+
+    /// Runs commands that have waited. Those that flow control puts off wait anew.
+    fn run_heard(&mut self, conn: ConnId, commands: OwnedBatch) {
+        let mut connection = self.connections.remove(&conn).expect("it stays until its last command has run");
+        self.defer(&mut connection, commands, 0);
+        self.hearing.admitted = Some(conn);
+        self.run_deferred(&mut connection);
+        self.hearing.admitted = None;
+        self.put_back(connection);
     }
 }

@@ -3,6 +3,7 @@
 use super::Core;
 use crate::control::{FromControl, HeldBy};
 use crate::message::Batch;
+use crate::pushes::publishers::publishes_events;
 use crate::replication::errand::Errand;
 use crate::replication::{log_backlog, roles, short_errand};
 use crate::waits::{Event, Queue};
@@ -178,6 +179,7 @@ impl Core {
         let is_free = |slot| self.homes.of(slot) == self.id && !self.waiters.has_slot(slot);
         !errand.alone
             && !errand.is_import
+            && !publishes_events(&self.engine)
             && self.is_at_rest(now)
             && short_errand::is_short(errand, &self.engine.keyspace, is_free)
     }

@@ -11,7 +11,6 @@ use crate::core::plan::{Detour, Plan, Planner};
 use crate::large_values::prepare::Locked;
 use crate::message::{Batch, Work};
 use crate::table;
-use commands::table::Trait;
 use commands::{Command, CommandError, Later, Run, Session, Transaction};
 use engine::{after_command, begin_command, Found, How, Input, KeysAre, Outcome, Request};
 use resp::{Args, Reply};
@@ -90,9 +89,7 @@ impl Core {
     #[inline(always)]
     fn runs_here(&self, row: &Command, args: Args<'_>, found: &Found) -> bool {
         match (row.run, found.slot()) {
-            (Run::Here(_), _) => {
-                !row.has(Trait::Publishes) || self.facts().node.client_cores.is_only_reader(self.id)
-            }
+            (Run::Here(_), _) => true,
             (Run::Keys(_) | Run::Script(_), Some(slot)) => {
                 self.homes.are_all_at(self.id)
                     || row.reach.is_none()
@@ -263,6 +260,8 @@ impl Core {
         let (mark, mode) = (reply.mark(), begin_command(session));
         let transaction = session.transaction.as_mut().expect("just seen");
         transaction.push(row, args, found.slot(), self.engine.calls_confined(row, args));
+        transaction.publishes |=
+            self.cores > 1 && self.publishers.may_publish(row, args, &self.engine.facts().node);
         reply.simple("QUEUED");
         after_command(session, reply, mark, mode, row);
     }

@@ -119,10 +119,7 @@ impl Core {
             Detour::Travel(_) | Detour::Lock if batch.next < batch.mixed.until => {
                 self.borrow_for_mixed(batch)
             }
-            Detour::Travel(core) => {
-                batch.session.may_publish = false;
-                self.outbox.send(core, Message::Batch(batch));
-            }
+            Detour::Travel(core) => self.outbox.send(core, Message::Batch(batch)),
             Detour::Lock if self.script_needs_all_keys(&batch) => {
                 self.need_all_keys(&mut batch);
                 return Some(batch);
@@ -161,6 +158,7 @@ impl Core {
             self.engine.keyspace.discard_buffer(big);
         }
         if let Some(ticket) = batch.conn.errand() {
+            self.publishers.handle_errand_ran(batch.conn);
             return self.outbox.tell(ToReplication::Ran(Ran::of(ticket, batch)));
         }
         if let Some(ticket) = batch.conn.inquiry() {
@@ -176,7 +174,7 @@ impl Core {
         connection.take_replies(&mut batch);
         connection.highest = batch.highest;
         let has_lost_rights = access::has_lost_rights(&mut batch.session, self.engine.config());
-        connection.take_session(Session { may_publish: false, ..batch.session });
+        connection.take_session(Session { has_awaited_eviction: false, ..batch.session });
         if has_lost_rights {
             // The client gets its replies, unless these may contain messages that its user must not read.
             connection.session.close = true;

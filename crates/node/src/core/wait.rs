@@ -7,6 +7,7 @@ use crate::clients::presence::Delay;
 use crate::ids::ConnId;
 use crate::message::{Batch, Message};
 use crate::plain;
+use crate::pushes::hearing;
 use crate::waits::locks::Waiter;
 use crate::waits::{Event, Queue, Wait};
 use commands::statistics::WaitReason;
@@ -34,7 +35,7 @@ impl Core {
             Wait::Core => self.locks.wait_for_core(Waiter::Batch(batch)),
             Wait::BusyKey(db, key) => self.busy.wait(db, &key, Waiter::Batch(batch)),
             Wait::Loan(wanted) => self.loans.wait(batch, *wanted),
-            Wait::Subscribers => self.hearing.wait(batch),
+            Wait::Subscribers => self.hearing.wait(hearing::Waiter::Batch(batch)),
             Wait::Eviction => self.hearing.wait_for_all(batch),
             Wait::ControlPlane if batch.conn.inquiry().is_some() => {
                 drop(self.inquiries.insert(batch.conn, batch))
@@ -145,9 +146,9 @@ impl Core {
                 self.wake(Event::AskGatesAgain);
                 self.wake(Event::KeysAtHome);
             }
-            Event::Heard(mut batches) => {
-                batches.iter_mut().for_each(|batch| batch.session.may_publish = true);
-                self.departures.append(&mut batches);
+            Event::Heard(mut batch) => {
+                batch.session.has_awaited_eviction = true;
+                self.departures.push_back(batch);
             }
         }
     }

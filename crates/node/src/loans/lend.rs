@@ -55,10 +55,6 @@ impl Core {
 
     /// Borrows the slots of a batch's mixed commands (`mixed.rs`). There is one try: the commands that are left after it travel.
     pub(crate) fn borrow_for_mixed(&mut self, mut batch: Box<Batch>) {
-        if batch.mixed.publishes && self.planner(false).listens(&batch.session) {
-            return self.park(batch, Wait::Subscribers);
-        }
-        batch.session.may_publish = false;
         let until = std::mem::take(&mut batch.mixed).until;
         let (mut slots, mut changed) = (Vec::new(), Vec::new());
         for args in (batch.next..until).map(|i| batch.commands.args(i)) {

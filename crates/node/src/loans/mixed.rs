@@ -19,8 +19,6 @@ use slot::Homes;
 pub struct Mixed {
     /// The first command of the batch that is not among them.
     pub until: usize,
-    /// Whether one of them publishes.
-    pub publishes: bool,
 }
 
 impl Mixed {
@@ -39,13 +37,11 @@ impl Mixed {
         let mut mixed = Mixed::default();
         // The messages between cores that the commands need if they travel.
         let mut messages = 0;
-        let (mut core, mut has_hopped, mut lenders, mut scripts) = (here, false, 0_u64, 0);
+        let (mut core, mut publishes, mut lenders, mut scripts) = (here, false, 0_u64, 0);
         for (i, found) in scratch.found.iter().enumerate().skip(from) {
             let (Some((_, row)), args) = (found.row, scratch.batch.args(bytes, i)) else { break };
             if row.has(Trait::Publishes) {
-                // After each hop, PUBLISH asks the other cores whether they have read their input.
-                messages += 2 * u32::from(std::mem::take(&mut has_hopped));
-                mixed.publishes = true;
+                publishes = true;
             } else {
                 let Some(slot) = found.slot().filter(|&slot| engine.serves(row, args, slot)) else { break };
                 match row.run {
@@ -54,14 +50,14 @@ impl Mixed {
                     _ => break,
                 }
                 if homes.of(slot) != core {
-                    (core, has_hopped, messages) = (homes.of(slot), true, messages + 1);
+                    (core, messages) = (homes.of(slot), messages + 1);
                     lenders |= u64::from(core != here) << core;
                 }
             }
             mixed.until += 1;
         }
         // A pipeline that is mostly scripts would keep the slots from other clients for long.
-        let is_mixed = (mixed.publishes || scripts > 0) && 2 * scripts <= mixed.until + 1;
+        let is_mixed = (publishes || scripts > 0) && 2 * scripts <= mixed.until + 1;
         // A lender is asked, answers, and gets its slots back.
         match is_mixed && messages > 3 * lenders.count_ones() {
             true => mixed,

@@ -86,7 +86,7 @@ impl Memory {
     #[inline]
     pub fn awaits_eviction(&self, session: &Session, engine: &Engine) -> bool {
         session.tracker.is_some()
-            && !session.may_publish
+            && !session.has_awaited_eviction
             && self.eviction.elsewhere().has_victims
             && !engine.facts().replication.is_replica
             && self.is_far_above_limit(engine)

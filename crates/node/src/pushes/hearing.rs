@@ -1,4 +1,4 @@
-//! PUBLISH reaches everybody who has subscribed before it, even if no core has read the SUBSCRIBE yet.
+//! A message reaches everybody who has subscribed before it, even if no core has read the SUBSCRIBE yet.
 //!
 //! Many clients do not wait for the reply of SUBSCRIBE, and go on with a connection that belongs to another core:
 //!
@@ -8,29 +8,37 @@
 //!     worker   PUBLISH job:7 ----> core 1 --Read--> core 0: reads SUBSCRIBE --HasRead--> core 1 publishes
 //! ```
 //!
-//! 1. Where commands can arrive at several cores, PUBLISH waits until each has read what clients had sent to it, and so does EXEC if
-//!    it publishes. Mostly everything has been read, and the command runs in the same turn. A core answers for the connections
-//!    that are moving away from it, too.
-//! 2. A core that is busy for longer than [`PATIENCE_MS`] holds up nobody.
-//! 3. A client with a cache waits in the same way for the other cores to evict keys (`Memory::awaits_eviction`).
+//! 1. Commands that could miss a subscriber (`publishers.rs`) wait until each core has read what clients had sent to it. So do the
+//!    messages of the cluster bus. Mostly everything has been read, and they go on in the same turn.
+//! 2. A core answers in its next turn, also while a script or a tour has it. So the wait lasts as long as the longest command that
+//!    is running, as in Redis. A core answers for the connections that are moving away from it, too.
+//! 3. Whoever waits holds no slot, and each connection waits once at most.
+//! 4. A client with a cache waits in the same way for the other cores to evict keys (`Memory::awaits_eviction`).
 
+use crate::ids::ConnId;
 use crate::message::{Batch, Message};
 use crate::outbox::Outbox;
 use crate::relocation::Relocation;
 use engine::Engine;
+use resp::OwnedBatch;
 use slot::Homes;
-use std::collections::VecDeque;
 
-/// How long a message waits for other cores to read.
-const PATIENCE_MS: u64 = 100;
+/// Something that waits for the cores to read.
+pub(crate) enum Waiter {
+    /// The next commands of a connection of this core, and since when they wait, unix microseconds.
+    Commands(ConnId, OwnedBatch, u64),
+    /// An errand, or a batch that waits for eviction.
+    Batch(Box<Batch>),
+    /// The cluster bus, with messages of other nodes.
+    Bus,
+}
 
-/// Commands that wait until some cores have read what had come.
+/// Those that wait until some cores have read what had come.
 struct Round {
     number: u64,
     /// The cores, one bit each.
     unread: u64,
-    since_ms: u64,
-    batches: VecDeque<Box<Batch>>,
+    waiters: Vec<Waiter>,
 }
 
 /// A core waits until this one has read what had come.
@@ -46,8 +54,8 @@ struct Request {
 /// Commands that wait to publish, and cores for which others wait.
 #[derive(Default)]
 pub(crate) struct Hearing {
-    /// Commands that have come since the last look.
-    new: VecDeque<Box<Batch>>,
+    /// Those that have come since the last look.
+    new: Vec<Waiter>,
     /// The cores that had not read everything when the shell looked, one bit each.
     unread: u64,
     /// Whether one of the new commands waits for all other active cores, whatever they have read.
@@ -58,6 +66,8 @@ pub(crate) struct Hearing {
     asked: Vec<Request>,
     /// Requests that wait for connections to arrive at other cores.
     behind_moves: Vec<Request>,
+    /// The connection whose commands have waited, and are about to run.
+    pub admitted: Option<ConnId>,
 }
 
 impl Hearing {
@@ -65,15 +75,15 @@ impl Hearing {
         self.new.is_empty() && self.rounds.is_empty() && self.asked.is_empty() && self.behind_moves.is_empty()
     }
 
-    /// Keeps a batch whose next command publishes.
-    pub fn wait(&mut self, batch: Box<Batch>) {
-        self.new.push_back(batch);
+    /// Keeps a waiter until all cores have read what has come.
+    pub fn wait(&mut self, waiter: Waiter) {
+        self.new.push(waiter);
     }
 
     /// Keeps a batch until all other active cores have had a turn.
     pub fn wait_for_all(&mut self, batch: Box<Batch>) {
         self.asks_all = true;
-        self.wait(batch);
+        self.wait(Waiter::Batch(batch));
     }
 
     /// Whether the next turn has something to do for it.
@@ -91,21 +101,21 @@ impl Hearing {
         self.unread = cores;
     }
 
-    /// Asks the cores that may have unread commands to read them. If there is none, returns the new commands, which can publish.
+    /// Asks the cores that may have unread commands to read them. If there is none, returns the new waiters, which can go on.
     pub fn ask_cores(
         &mut self,
         turn: u64,
         homes: &Homes,
         engine: &Engine,
         outbox: &mut Outbox,
-    ) -> Option<VecDeque<Box<Batch>>> {
-        let batches = std::mem::take(&mut self.new);
+    ) -> Vec<Waiter> {
+        let waiters = std::mem::take(&mut self.new);
         let mut unread = std::mem::take(&mut self.unread) | engine.facts().node.client_cores.with_moves();
         if std::mem::take(&mut self.asks_all) {
             unread |= homes.holders() & !(1 << outbox.core());
         }
         if unread == 0 {
-            return Some(batches);
+            return waiters;
         }
         let number = self.next_round;
         self.next_round += 1;
@@ -115,8 +125,8 @@ impl Hearing {
                 false => outbox.send(core, Message::Read(number)),
             }
         }
-        self.rounds.push(Round { number, unread, since_ms: engine.now().unix_ms(), batches });
-        None
+        self.rounds.push(Round { number, unread, waiters });
+        Vec::new()
     }
 
     /// Notes that a core waits until this one has read all that has come by this turn.
@@ -131,7 +141,7 @@ impl Hearing {
         turn: u64,
         relocation: &Relocation,
         outbox: &mut Outbox,
-    ) -> Vec<VecDeque<Box<Batch>>> {
+    ) -> Vec<Waiter> {
         let moves = relocation.begun();
         self.behind_moves
             .extend(self.asked.extract_if(.., |it| it.turn < turn).map(|it| Request { moves, ..it }));
@@ -147,15 +157,12 @@ impl Hearing {
     }
 
     /// Notes that a core has read what had come when it was asked. Returns the commands for which it was the last one.
-    pub fn handle_answer(&mut self, core: u8, number: u64) -> Option<VecDeque<Box<Batch>>> {
-        let at = self.rounds.iter().position(|round| round.number == number)?;
+    pub fn handle_answer(&mut self, core: u8, number: u64) -> Vec<Waiter> {
+        let at = self.rounds.iter().position(|round| round.number == number).expect("it waits for this core");
         self.rounds[at].unread &= !(1 << core);
-        (self.rounds[at].unread == 0).then(|| self.rounds.remove(at).batches)
-    }
-
-    /// Rule 2: returns the commands that have waited for too long.
-    pub fn poll_impatient(&mut self, now_ms: u64) -> VecDeque<Box<Batch>> {
-        let long = self.rounds.extract_if(.., |round| now_ms.saturating_sub(round.since_ms) >= PATIENCE_MS);
-        long.flat_map(|round| round.batches).collect()
+        match self.rounds[at].unread {
+            0 => self.rounds.remove(at).waiters,
+            _ => Vec::new(),
+        }
     }
 }

@@ -9,6 +9,7 @@
 
 pub(crate) mod deliver;
 pub(crate) mod hearing;
+pub(crate) mod publishers;
 
 use crate::clients::connection::Connection;
 use crate::ids::ConnId;

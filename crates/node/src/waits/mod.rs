@@ -49,7 +49,7 @@ pub enum Wait {
     BusyKey(u16, Vec<u8>),
     /// Slots of several cores.
     Loan(Box<Wanted>),
-    /// All cores have read what clients had sent to them: the command publishes, and some may have subscribed.
+    /// All cores have read what clients had sent to them: the errand publishes, and some may have subscribed.
     Subscribers,
     /// All other cores have had a turn, in which they evict keys. The batch has no command left.
     Eviction,

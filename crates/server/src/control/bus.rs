@@ -433,6 +433,9 @@ impl Driver {
                 self.cluster.handle_routing_applied(now_ms, all);
             }
             ToBus::Core { message: ToCluster::Publish(published), .. } => self.unsent.add(published),
+            ToBus::Core { message: ToCluster::SubscribersKnown, .. } => {
+                self.arrived.handle_subscribers_known(&self.facts.audience)
+            }
             ToBus::Core { core, message: ToCluster::AskForPart(request) } => {
                 self.ask_for_part(core, *request)
             }
@@ -568,9 +571,9 @@ impl Driver {
                 Output::Connect { link, ip, port } => self.connect(link, ip, port),
                 Output::Send { link, bytes } => self.send(link, bytes),
                 Output::Close { link } => self.close(link),
-                Output::Publish { shard, channel, message } => {
-                    self.arrived.add(&self.facts.audience, shard, &channel, &message)
-                }
+                Output::Publish { shard, channel, message } => self
+                    .arrived
+                    .add(&self.facts.audience, commands::Published { shard, channel, text: message }),
                 Output::SlotsMove(notice) => {
                     self.to_all_cores(|| FromControl::SlotsMove(Arc::clone(&notice))).await
                 }
