@@ -18,12 +18,14 @@ pub mod busy;
 pub mod client;
 pub mod crowd;
 pub mod cut;
+pub mod figures;
 pub mod fleet;
 pub mod history;
 pub mod listeners;
 pub mod log;
 pub mod model;
 mod queues;
+pub mod results;
 mod shipping;
 pub mod world;
 
@@ -37,6 +39,8 @@ pub fn run_with_parking(seed: u64) -> Result<(), Failure> {
         1 | 4 => listeners::run(parking),
         2 => run_with_long_hold(parking),
         3 => run_with_tight_budget(parking),
+        5 => results::run(parking),
+        6 => figures::run(parking),
         _ => Ok(()),
     });
     result.map_err(|failure| Failure { seed, ..failure })

@@ -43,7 +43,7 @@ pub fn run(seed: u64) -> Result<(), Failure> {
         _ => Listener::Cache,
     };
     let checked = catch_panic(|| {
-        let mut world = new_world(seed);
+        let mut world = new_world(seed, "KEA");
         let checked = play(&mut world, listener).and_then(|()| check(&world, listener));
         checked.map_err(|what| {
             format!("{listener:?}: {what}\n{:?}\n{}", heard(&world, LISTENER), world.described())
@@ -52,8 +52,8 @@ pub fn run(seed: u64) -> Result<(), Failure> {
     checked.flatten().map_err(|what| Failure { seed, what })
 }
 
-/// Makes cores that publish events, and share one audience.
-fn new_world(seed: u64) -> World {
+/// Makes cores that publish these classes of events, and share one audience.
+pub(crate) fn new_world(seed: u64, events: &str) -> World {
     let mut random = Random::new(seed);
     let cores = 2 + random.below(3) as u8;
     let mut world = World::of(cores.into(), random);
@@ -62,7 +62,7 @@ fn new_world(seed: u64) -> World {
     world.shares_room = usize::MAX;
     let mut config = config::Config::default();
     config
-        .set(&[("notify-keyspace-events", "KEA")], config::SetContext::default())
+        .set(&[("notify-keyspace-events", events)], config::SetContext::default())
         .expect("it is a directive");
     let (config, node) = (Arc::new(config), Arc::new(NodeFacts { cores, ..NodeFacts::default() }));
     world.cores = (0..cores).map(|core| new_core_of(&node, core, seed, &config)).collect();
@@ -120,7 +120,7 @@ fn plan(random: &mut Random, keys: [Key; 6]) -> VecDeque<Vec<Op>> {
     (0..PIPELINES).map(|_| (0..2 + random.below(10)).map(|_| op(random)).collect()).collect()
 }
 
-fn heard(world: &World, client: usize) -> String {
+pub(crate) fn heard(world: &World, client: usize) -> String {
     text(&world.clients[client].inbox)
 }
 

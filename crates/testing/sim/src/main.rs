@@ -163,7 +163,9 @@ fn run(seed: u64, options: &Options) -> Result<(), Failure> {
         Part::Cores => sim::run(seed).and_then(|()| sim::run_crossing(seed)).and_then(|_| match seed % 100 {
             0 => sim::busy::run(seed),
             1..=20 => sim::crowd::run(seed),
-            21..=30 => sim::listeners::run(seed),
+            21..=30 => sim::listeners::run(seed)
+                .and_then(|()| sim::results::run(seed))
+                .and_then(|()| sim::figures::run(seed)),
             31..=35 => fleet::run_light_load(seed).map(drop),
             36 => fleet::run_cache(seed).map(drop),
             37 => fleet::run_locked_cache(seed).map(drop),

@@ -99,6 +99,8 @@ pub(crate) struct World {
     inquiries: inquiries::Inquiries,
     /// Whether a turn takes everything that has come for the core, as under load. Otherwise it takes one thing.
     has_full_turns: bool,
+    /// Whether each turn reads all that clients have sent to its core, and learns which cores have unread input, as with the real shell.
+    pub(crate) reads_all: bool,
     /// What has become of loads and errands.
     results: VecDeque<ToReplication>,
     /// Keys on their way to another server.
@@ -254,6 +256,7 @@ impl World {
             changes_left: 0,
             inquiries: Default::default(),
             has_full_turns: false,
+            reads_all: false,
             results: VecDeque::new(),
             shipments: VecDeque::new(),
             away: BTreeMap::new(),
@@ -279,6 +282,13 @@ impl World {
             let peer: Arc<str> = Arc::from(format!("sim:{number}"));
             core.handle_accepted(conn(number), Arc::clone(&peer), peer, true, None);
         });
+    }
+
+    /// Lets a client without a plan send bytes, unless it is gone.
+    pub(crate) fn send_raw(&mut self, number: usize, bytes: impl IntoIterator<Item = u8>) {
+        if !self.clients[number].gone {
+            self.clients[number].outbox.extend(bytes);
+        }
     }
 
     /// Changes directives on all cores.
@@ -470,7 +480,7 @@ impl World {
         if written == 0 || self.clients[number].moves {
             return;
         }
-        if self.has_full_turns {
+        if self.has_full_turns || self.reads_all {
             return self.full_turn(self.clients[number].core);
         }
         let len = match self.random.below(3) {
@@ -483,17 +493,22 @@ impl World {
 
     /// Gives a core the bytes of all its clients and all its messages in one turn, so that clients share entries and loans.
     fn full_turn(&mut self, to: usize) {
-        let clients = self.clients.iter_mut().enumerate();
-        let received: Vec<(ConnId, Vec<u8>)> = clients
-            .filter(|(_, client)| client.core == to && !client.moves && !client.outbox.is_empty())
-            .map(|(number, client)| (conn(number), client.outbox.drain(..).collect()))
-            .collect();
+        let received = self.take_input(to);
         let messages = self.take_messages(to);
         self.turn(to, |core| {
             received.iter().for_each(|(conn, bytes)| core.handle_received(*conn, bytes));
             messages.into_iter().for_each(|(from, message)| core.handle_message(from, message));
         });
         (0..self.cores.len()).for_each(|from| self.fill_rings(from));
+    }
+
+    /// Takes all that clients have sent to a core, in the order of the clients.
+    fn take_input(&mut self, to: usize) -> Vec<(ConnId, Vec<u8>)> {
+        let clients = self.clients.iter_mut().enumerate();
+        clients
+            .filter(|(_, client)| client.core == to && !client.moves && !client.outbox.is_empty())
+            .map(|(number, client)| (conn(number), client.outbox.drain(..).collect()))
+            .collect()
     }
 
     /// Takes all messages for a core out of its rings, answers first.
@@ -554,9 +569,15 @@ impl World {
         self.begin_turn(number);
         let now = self.order.now();
         self.follow(number, now);
+        let received = if self.reads_all { self.take_input(number) } else { Vec::new() };
         let core = &mut self.cores[number];
+        received.iter().for_each(|(conn, bytes)| core.handle_received(*conn, bytes));
         input(core);
-        if self.random.below(2) == 0 {
+        if self.reads_all {
+            let unread = self.clients.iter().filter(|client| !client.outbox.is_empty());
+            core.set_unread(unread.fold(0, |cores, client| cores | 1 << client.core));
+            core.run_runnable();
+        } else if self.random.below(2) == 0 {
             core.set_unread(self.random.below(1 << self.shares.len()));
             core.run_runnable();
         }

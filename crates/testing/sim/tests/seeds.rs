@@ -166,6 +166,16 @@ fn clients_that_listen_are_told_of_pipelines_in_order() {
     run_all((0..300).chain([5021]), sim::listeners::run);
 }
 
+#[test]
+fn a_client_that_has_found_no_result_gets_the_message() {
+    run_all((0..300).flat_map(|seed| [seed, seed | sim::world::PARKING]), sim::results::run);
+}
+
+#[test]
+fn figures_count_each_key_once() {
+    run_all((0..60).flat_map(|seed| [seed, seed | sim::world::PARKING]), sim::figures::run);
+}
+
 in_chunks!(
     a_crowd_on_the_same_keys_sees_no_write_in_part,
     |seeds| run_all(seeds, sim::crowd::run),
