@@ -1,6 +1,6 @@
 //! Pipelines over keys of several cores answer what one core answers.
 
-use crate::harness::Node;
+use crate::harness::{key_of, Node};
 use node::Random;
 
 const KEYS: [&str; 9] = ["a", "b", "c", "d", "e", "g", "i", "m", "k"];
@@ -66,4 +66,24 @@ fn each_command_is_counted_once() {
     node.settle();
     let info = String::from_utf8(node.run(0, &[b"INFO", b"commandstats"])).expect("text");
     assert!(info.contains("cmdstat_mget:calls=2,"), "{info}");
+}
+
+/// The core of the expired key seals no part for the read, so the removal is still open when it seals its part of the MSET.
+#[test]
+fn the_removal_of_a_key_that_a_divided_read_finds_expired_is_logged_before_a_later_write() {
+    let (elsewhere, key, other) = (key_of(0, "elsewhere"), key_of(1, "key"), key_of(1, "other"));
+    let mut node = Node::new(2);
+    node.ask(1, &["SET", &key, "old", "PX", "5"]);
+    node.cores.iter_mut().for_each(|core| core.want_log(true));
+    node.pass_ms(10);
+    node.receive(0, format!("MGET {elsewhere} {key}\r\n").as_bytes());
+    let writes =
+        [format!("SET {key} new\r\n"), format!("MSET {elsewhere} 1 {other} 1\r\n")].map(String::into_bytes);
+    node.send_bytes_together(1, &[(1, &writes[0]), (3, &writes[1])]);
+    node.settle();
+    node.log.sort_by_key(|sealed| sealed.number);
+    let numbers = node.log.chunk_by(|one, next| one.number == next.number);
+    let log = Vec::from_iter(numbers.flat_map(|parts| replication::join(parts).bytes));
+    let log = String::from_utf8(log).expect("text");
+    assert!(log.find("DEL").expect("the key has expired") < log.find("new").expect("it is set"), "{log}");
 }

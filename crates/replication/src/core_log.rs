@@ -208,6 +208,12 @@ impl CoreLog {
         self.tag = tag;
     }
 
+    /// Makes the latest changes with tags ordinary ones of this core, because it seals no part of their entry. With their tags, they
+    /// would count as effects of the next entry, and stand behind later changes.
+    pub fn drop_tags(&mut self) {
+        self.units.iter_mut().rev().take_while(|unit| unit.tag != 0).for_each(|unit| unit.tag = 0);
+    }
+
     /// Returns the highest number under which another core has changed keys that are here.
     pub fn floor(&self) -> u64 {
         self.floor

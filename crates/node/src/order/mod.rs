@@ -267,8 +267,10 @@ impl Core {
         self.claim_share(&mut commands);
         self.engine.log.set_tag(0);
         self.order.keep_guest(guest);
-        if commands.parts > 0 {
-            self.engine.log.seal_part(place.number(), commands.parts);
+        match commands.parts {
+            // Reads may have removed expired keys.
+            0 => self.engine.log.drop_tags(),
+            parts => self.engine.log.seal_part(place.number(), parts),
         }
         if late == 0 {
             return self.answer_share(commands);

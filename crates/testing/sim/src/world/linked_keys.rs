@@ -11,7 +11,7 @@ use node::Random;
 const KEYS: [&str; 5] = ["a", "b", "e", "x{e}", "a_SUM_2"];
 const POLICY: &str = "sum:2m:0m;sum:2m:1h;max:3m:0m";
 /// The commands. `K` is a key, `T` a time that mostly grows, and `N` a small number.
-const COMMANDS: [&str; 26] = [
+const COMMANDS: [&str; 28] = [
     "TS.ADD K T N",
     "TS.ADD K T N ON_DUPLICATE sum",
     "TS.CREATE K",
@@ -24,6 +24,8 @@ const COMMANDS: [&str; 26] = [
     "TS.CREATERULE K K AGGREGATION twa N",
     "TS.DELETERULE K K",
     "TS.ALTER K LABELS n N",
+    "TS.ALTER K RETENTION N",
+    "TS.ALTER K RETENTION 0",
     "TS.GET K LATEST",
     "TS.INFO K",
     "EXISTS K K",
