@@ -137,6 +137,27 @@ impl Summary {
         self.count += 1;
     }
 
+    /// Returns the figures of these samples together with later ones.
+    pub(crate) fn joined(self, later: Summary) -> Summary {
+        let nans = self.nans + later.nans;
+        if self.count == 0 || later.count == 0 {
+            return Summary { nans, ..if later.count == 0 { self } else { later } };
+        }
+        let (own, other) = (self.count as f64, later.count as f64);
+        let off = later.sum / other - self.sum / own;
+        Summary {
+            count: self.count + later.count,
+            nans,
+            sum: self.sum + later.sum,
+            min: self.min.min(later.min),
+            max: self.max.max(later.max),
+            squares: self.squares + later.squares + off * off * (own * other / (own + other)),
+            area: self.area + area(self.last, later.first) + later.area,
+            first: self.first,
+            last: later.last,
+        }
+    }
+
     /// Returns whether there is a sample that an aggregator looks at.
     pub(crate) fn has_any(&self, aggregator: Aggregator) -> bool {
         self.count > 0 || self.nans > 0 && matches!(aggregator, Aggregator::CountNan | Aggregator::CountAll)

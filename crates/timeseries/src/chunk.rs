@@ -9,6 +9,7 @@
 //!
 //! The first sample takes no bits. A plain chunk has 64 bits for each time and each value.
 
+use crate::aggregate::Summary;
 use crate::{Sample, LATEST_TIME};
 use datatypes::footprint;
 
@@ -102,8 +103,24 @@ impl Chunk {
             if number > 0 {
                 end = read_sample(&self.bytes, end, self.is_plain).expect("the chunk was checked");
             }
+            #[cfg(test)]
+            crate::tests::count_work();
             end.sample()
         })
+    }
+
+    /// Returns the figures of the samples from one time to another, both included.
+    pub fn summary(&self, from: u64, to: u64) -> Summary {
+        let mut summary = Summary::default();
+        let samples = self.samples().take_while(|sample| sample.time <= to);
+        samples.filter(|sample| sample.time >= from).for_each(|sample| summary.add(sample));
+        summary
+    }
+
+    /// Panics unless the bits are the samples in the order of their times, and nothing else.
+    pub fn check_invariants(&self) {
+        let read = Chunk::checked(self.bytes.clone(), self.first, self.len, self.is_plain);
+        assert_eq!(read.as_ref().map(|read| (&read.bytes, read.end)), Some((&self.bytes, self.end)));
     }
 
     /// Appends a sample that is later than all others.
@@ -264,8 +281,8 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_refused_or_can_be_read(bytes: Vec<u8>, len in 1..40_u32) {
-            if let Some(mut chunk) = Chunk::checked(bytes, Sample::default(), len, false) {
+        fn any_bytes_are_refused_or_can_be_read(bytes: Vec<u8>, len in 1..40_u32, is_plain: bool) {
+            if let Some(mut chunk) = Chunk::checked(bytes, Sample::default(), len, is_plain) {
                 chunk.push(Sample { time: chunk.end.time + 1, value: 0.3 });
                 prop_assert_eq!(chunk.samples().last().map(|sample| sample.value), Some(0.3));
             }

@@ -5,13 +5,15 @@
 //!     labels   a count, then a name and a value for each
 //!     rules    a count, then for each: destination, aggregator, duration, alignment, and the open bucket
 //!     chunks   a count, then for each: size, samples, bits, first value and time, last time, distance and value, window, bytes
+//!              behind them, and counted with them: the notes of the rules (`notes.rs`)
 //! ```
 //!
 //! These are the fields of Redis, as far as samples of its files confirm them. A series with a rule, a source, plain chunks or another
 //! policy than BLOCK has them under a name of our own, so that Redis refuses it and does not misread it.
 
 use crate::chunk::{Chunk, End};
-use crate::rule::{Open, Rule};
+use crate::notes;
+use crate::rule::{Figures, Open, Rule};
 use crate::series::{Policy, Series};
 use crate::{Sample, LATEST_TIME};
 use datatypes::extension::{Field, Format, Kind, Label, Value};
@@ -41,13 +43,17 @@ pub static KIND: Kind = Kind {
 
 fn of_rule(rule: &Rule, at: usize) -> Field<'_> {
     use Field::{Bytes, Double, Integer};
-    let Open { summary, before } = rule.open.unwrap_or_default();
+    let open = match rule.open {
+        Open::Counting(open) => Some(open),
+        Open::Unseen | Open::Written => None,
+    };
+    let Figures { summary, before } = open.unwrap_or_default();
     let fields: [Field<'_>; OF_RULE] = [
         Bytes(&rule.destination),
         Integer(rule.aggregator as u64),
         Integer(rule.buckets.duration),
         Integer(rule.buckets.align),
-        Integer(u64::from(rule.open.is_some()) + u64::from(before.is_some())),
+        Integer(u64::from(open.is_some()) + u64::from(before.is_some())),
         Integer(before.unwrap_or_default().time),
         Double(before.unwrap_or_default().value),
         Integer(summary.count),
@@ -116,7 +122,7 @@ impl Value for Series {
 
     fn field(&self, index: usize) -> Option<Field<'_>> {
         use Field::{Bytes, Double, Integer};
-        let (options, last, chunks) = (self.options, self.last().unwrap_or_default(), self.samples.chunks());
+        let (options, last) = (self.options, self.last().unwrap_or_default());
         let start = [
             Bytes(&self.name),
             Integer(options.retention),
@@ -142,8 +148,12 @@ impl Value for Series {
                 })
             })
             .or_else(|| {
-                of_list(&mut index, (chunks.len().max(1), OF_CHUNK), |chunk, at| {
-                    of_chunk(chunks.get(chunk), at)
+                let chunks = self.samples.chunk_count();
+                of_list(&mut index, (chunks.max(1) + notes::count(self), OF_CHUNK), |item, at| {
+                    match item.checked_sub(chunks.max(1)) {
+                        Some(note) => notes::field(self.rules(), note, at),
+                        None => of_chunk((item < chunks).then(|| self.samples.chunk(item)), at),
+                    }
                 })
             })
     }
@@ -172,8 +182,8 @@ impl Value for Series {
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {
-        let left = self.samples.chunks().len().saturating_sub(steps);
-        self.samples.cut(left, None);
+        let left = self.samples.chunk_count().saturating_sub(steps);
+        self.samples.truncate(left);
         left == 0
     }
 }

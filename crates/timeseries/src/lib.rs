@@ -12,10 +12,13 @@ mod chunk;
 mod fields;
 mod filter;
 mod load;
+mod notes;
 mod range;
 mod reduce;
 mod rule;
 mod series;
+#[cfg(test)]
+mod tests;
 
 pub use aggregate::{Aggregator, Buckets, Summary};
 pub use fields::KIND;
@@ -23,7 +26,7 @@ pub use filter::{BadFilter, ByName, Filter};
 pub use range::{Aggregation, Range, Stamp, TooManyEmpty, MOST_EMPTY};
 pub use reduce::{Reducer, Tally};
 pub use rule::{Change, Compacted, Rule};
-pub use series::{Added, ChunkFigures, Options, Policy, Refused, Series};
+pub use series::{Added, ChunkFigures, IfLost, Options, Policy, Refused, Series};
 
 /// The latest time of a sample, in milliseconds.
 pub const LATEST_TIME: u64 = i64::MAX as u64;

@@ -3,10 +3,14 @@
 use crate::aggregate::{Aggregator, Buckets, Summary};
 use crate::chunk::Chunk;
 use crate::fields::{COMPRESSED, OF_CHUNK, OF_OLD_REDIS, OF_RULE, OWN, PLAIN};
-use crate::rule::{Open, Rule};
+use crate::notes::Notes;
+use crate::rule::{summarize_sealed, Figures, Open, Rule};
 use crate::series::{Options, Policy, Samples, Series};
 use crate::{Sample, LATEST_TIME};
 use datatypes::extension::{Extension, Fields, Format, Invalid, Label, Loaded, ReadField, Unfinished};
+
+/// No series has nearly so many rules. Each chunk costs some work for each of them.
+const MOST_RULES: u64 = 1024;
 
 /// The part whose fields come next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +42,7 @@ struct Loader {
     labels: Vec<Label>,
     rules: Vec<Rule>,
     samples: Samples,
+    notes: Notes,
 }
 
 /// Returns what takes the fields of a series.
@@ -50,14 +55,24 @@ pub(crate) fn begin(format: Format, fields: &mut Fields) -> Result<Loaded, Inval
         ignored_time: 0,
         ignored_value: 0.0,
     };
-    let (taken, name, source, labels, rules, samples) = Default::default();
-    let mut loader =
-        Loader { format, part: Part::Head, fields: taken, name, options, source, labels, rules, samples };
+    let (taken, name, source, labels, rules, samples, notes) = Default::default();
+    let mut loader = Loader {
+        format,
+        part: Part::Head,
+        fields: taken,
+        name,
+        options,
+        source,
+        labels,
+        rules,
+        samples,
+        notes,
+    };
     std::iter::from_fn(|| fields.any()).try_for_each(|field| loader.take(field))?;
     Ok(Loaded::Unfinished(Box::new(loader)))
 }
 
-fn demand(holds: bool, what: &'static str) -> Result<(), Invalid> {
+pub(crate) fn demand(holds: bool, what: &'static str) -> Result<(), Invalid> {
     holds.then_some(()).ok_or(Invalid::Broken(what))
 }
 
@@ -104,6 +119,7 @@ impl Loader {
             Part::End => return Err(Invalid::Broken("it has too many fields")),
         };
         self.confirm(list != List::Rules || left == 0, "a time series of Redis with a compaction rule")?;
+        demand(list != List::Rules || left <= MOST_RULES, "it has too many rules")?;
         Ok(match (left.checked_sub(1), list) {
             (Some(left), _) => Part::Item(list, left),
             (None, List::Labels) => Part::Count(List::Rules),
@@ -140,7 +156,7 @@ impl Loader {
         }
         let ([_, len, bits, value, time, last_time, _, last_value, ..], bytes) = (numbers, fields.bytes()?);
         if len == 0 {
-            return Ok(());
+            return self.notes.take(numbers, &bytes, &mut self.rules);
         }
         // A sample takes two bits at least.
         demand(bytes.len() <= 2 << 20 && len <= 1 + 4 * bytes.len() as u64, "a chunk has too many samples")?;
@@ -152,6 +168,7 @@ impl Loader {
             .ok_or(Invalid::Broken("a chunk does not have the samples that it tells"))?;
         demand(self.samples.last().is_none_or(|last| last.time < time), "its chunks are out of order")?;
         self.samples.push_chunk(chunk);
+        summarize_sealed(&self.rules, &mut self.samples);
         Ok(())
     }
 }
@@ -175,7 +192,8 @@ fn read_rule(fields: &mut Fields) -> Result<Rule, Invalid> {
         last: sample(fields)?,
     };
     demand(buckets.duration > 0 && known <= 2, "a rule is out of range")?;
-    let open = (known > 0).then_some(Open { summary, before: (known == 2).then_some(before) });
+    let figures = Figures { summary, before: (known == 2).then_some(before) };
+    let open = if known > 0 { Open::Counting(figures) } else { Open::Unseen };
     Ok(Rule { open, ..Rule::new(&destination, aggregator.0, buckets) })
 }
 
@@ -199,8 +217,12 @@ impl Unfinished for Loader {
     fn step(&mut self, _: usize) -> Result<Option<Extension>, Invalid> {
         demand(self.part == Part::End, "fields are missing")?;
         let mut series = Series::new(&self.name, self.options, std::mem::take(&mut self.labels).into());
-        series.set_links(self.source.take(), std::mem::take(&mut self.rules));
         series.samples = std::mem::take(&mut self.samples);
+        if !self.notes.finish(&self.rules)? {
+            let oldest = series.oldest();
+            self.rules.iter_mut().for_each(|rule| rule.find_whole_buckets(&series.samples, oldest));
+        }
+        series.set_links(self.source.take(), std::mem::take(&mut self.rules));
         Ok(Some(Extension::of(series)))
     }
 }

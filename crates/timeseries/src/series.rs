@@ -1,11 +1,11 @@
 //! A series: its samples, its options, its labels and its links to other series.
 //!
-//! Samples that are older than the retention are hidden at once, and freed with their chunk.
+//! Samples that are older than the retention are hidden at once, and freed with their chunk. The rules keep their figures (`rule.rs`).
 
 mod samples;
+mod tree;
 
-use crate::chunk::Chunk;
-use crate::rule::{Change, Compacted, Rule};
+use crate::rule::{summarize_sealed, Arrival, Change, Compacted, Rule};
 use crate::{Sample, LATEST_TIME};
 use datatypes::extension::{Label, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
@@ -107,8 +107,19 @@ pub enum Refused {
     Duplicate,
     /// The policy cannot join a number with NaN.
     Nan,
-    /// A bucket of a rule cannot be computed anew, because it begins beyond the retention.
+    /// A deletion reaches a bucket of a rule that begins beyond the retention.
     BucketTooOld,
+    /// A rule cannot compute a bucket, because samples are gone that it would need.
+    BucketLost,
+}
+
+/// What becomes of a change that a rule cannot follow ([`Refused::BucketLost`]).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfLost {
+    /// The change is refused.
+    Refuse,
+    /// The change is made, and the buckets that cannot be computed stay as they are.
+    Skip,
 }
 
 /// The figures of a chunk.
@@ -160,6 +171,7 @@ impl Series {
     pub fn set_options(&mut self, options: Options) {
         self.drop_hidden();
         self.options = options;
+        self.drop_hidden_chunks();
     }
 
     /// Sets the labels. The series must not be under a key meanwhile: see [`Value::labels`].
@@ -188,9 +200,18 @@ impl Series {
     }
 
     /// Sets the source and the rules.
-    pub fn set_links(&mut self, source: Option<Box<[u8]>>, rules: Vec<Rule>) {
+    pub fn set_links(&mut self, source: Option<Box<[u8]>>, mut rules: Vec<Rule>) {
+        rules.shrink_to_fit();
         self.links = (source.is_some() || !rules.is_empty()).then(|| Box::new(Links { source, rules }));
         self.measure();
+    }
+
+    /// Adds a rule. Samples that are beyond the retention by now never count for it.
+    pub fn add_rule(&mut self, rule: Rule) {
+        self.drop_hidden();
+        let Links { source, mut rules } = *self.links.take().unwrap_or_default();
+        rules.push(rule);
+        self.set_links(source, rules);
     }
 
     /// Returns the value of the open bucket of the rule for a destination.
@@ -226,23 +247,23 @@ impl Series {
 
     /// Returns how many samples are in the chunks that a query from one time to another may read.
     pub fn stored_between(&self, from: u64, to: u64) -> usize {
-        self.samples.chunks().range(self.samples.chunks_of(from, to)).map(|chunk| chunk.len as usize).sum()
+        self.samples.overlapping(from, to).1 as usize
     }
 
     /// Returns the figures of the chunks.
     pub fn chunks(&self) -> impl ExactSizeIterator<Item = ChunkFigures> + '_ {
-        let of = |it: &Chunk| ChunkFigures {
-            times: (it.first.time, it.end.time),
-            samples: it.len,
-            size: it.bytes.len(),
-        };
-        self.samples.chunks().iter().map(of)
+        (0..self.samples.chunk_count()).map(|at| self.samples.chunk(at)).map(|chunk| ChunkFigures {
+            times: (chunk.first.time, chunk.end.time),
+            samples: chunk.len,
+            size: chunk.bytes.len(),
+        })
     }
 
-    /// Returns whether a sample at this time may change a destination. Unless it `is_alone`, others may come before it.
+    /// Returns whether a sample at this time may change a destination, or be refused for its sake. Unless it `is_alone`, others may
+    /// come before it.
     #[inline]
     pub fn may_compact(&self, time: u64, is_alone: bool) -> bool {
-        self.rules().iter().any(|rule| rule.may_write(self.last(), time, is_alone))
+        self.rules().iter().any(|rule| rule.may_write(self.last(), time, is_alone)) && time >= self.oldest()
     }
 
     /// Adds a sample, by this policy if its time is taken. `compacted` gets the changes for the destinations.
@@ -252,33 +273,64 @@ impl Series {
         policy: Policy,
         compacted: &mut Vec<Compacted>,
     ) -> Result<Added, Refused> {
+        self.add_or(IfLost::Refuse, new, policy, compacted)
+    }
+
+    /// Does the same, and is told what to do if a rule cannot compute the sample's bucket.
+    pub fn add_or(
+        &mut self,
+        if_lost: IfLost,
+        sample: Sample,
+        policy: Policy,
+        compacted: &mut Vec<Compacted>,
+    ) -> Result<Added, Refused> {
         let (last, layout) = (self.last(), self.layout());
-        match last {
-            Some(last) if self.ignores(last, new) => return Ok(Added::Ignored(last.time)),
-            Some(last) if new.time <= last.time => return self.add_late(last, new, policy, compacted),
-            _ => {}
+        let (arrival, added) = match last {
+            Some(last) if self.ignores(last, sample, policy) => return Ok(Added::Ignored(last.time)),
+            Some(last) if sample.time <= last.time => (self.late_arrival(last, sample, policy)?, Added::Late),
+            _ => (Arrival { sample, last, is_new: true }, Added::Last),
+        };
+        if !self.rules().iter().all(|rule| rule.can_take(arrival)) && if_lost == IfLost::Refuse {
+            return Err(Refused::BucketLost);
+        }
+        if added == Added::Late {
+            self.samples.put(arrival.sample, layout);
+        } else if self.samples.append(sample, layout) {
+            self.links.iter().for_each(|links| summarize_sealed(&links.rules, &mut self.samples));
         }
         for (at, rule) in rules_of(&mut self.links) {
-            compacted.extend(rule.append(last, new).map(|closed| Compacted(at, Change::Put(closed))));
+            rule.take(&mut self.samples, arrival, &mut |change| compacted.push(Compacted(at, change)));
         }
-        self.samples.append(new, layout);
-        self.samples.drop_chunks_before(self.oldest());
-        Ok(Added::Last)
+        self.drop_hidden_chunks();
+        Ok(added)
     }
 
     /// Removes the samples from one time to another, both included. Returns how many they were.
     pub fn delete(&mut self, from: u64, to: u64, compacted: &mut Vec<Compacted>) -> Result<u64, Refused> {
-        let (oldest, layout) = (self.oldest(), self.layout());
+        self.delete_or(IfLost::Refuse, (from, to), compacted)
+    }
+
+    /// Does the same, and is told what to do if a rule cannot compute a bucket.
+    pub fn delete_or(
+        &mut self,
+        if_lost: IfLost,
+        (from, to): (u64, u64),
+        compacted: &mut Vec<Compacted>,
+    ) -> Result<u64, Refused> {
+        let (oldest, last) = (self.oldest(), self.last());
         if self.rules().iter().any(|rule| rule.buckets.of(from).start < oldest) {
             return Err(Refused::BucketTooOld);
         }
+        if self.rules().iter().any(|rule| from < rule.known_from()) && if_lost == IfLost::Refuse {
+            return Err(Refused::BucketLost);
+        }
         let ends = self.between(from, to, false).next().zip(self.between(from, to, true).next());
-        let (Some((first, end)), Some(last)) = (ends, self.last()) else { return Ok(0) };
+        let Some((first, end)) = ends else { return Ok(0) };
         self.drop_hidden();
-        let count = self.samples.remove(first.time, end.time, layout);
+        let count = self.samples.remove(first.time, end.time, self.layout());
         for (at, rule) in rules_of(&mut self.links) {
             let each = &mut |change| compacted.push(Compacted(at, change));
-            rule.revise(&self.samples, (first.time, end.time), (oldest, last.time), each);
+            rule.revise(&mut self.samples, (first.time, end.time), last, each);
         }
         Ok(count)
     }
@@ -308,52 +360,53 @@ impl Series {
             && samples(self).eq(samples(other))
     }
 
-    /// Returns what undoes a sample at this time, unless that needs more than the last chunk.
-    pub fn undo_of_add(&self, time: u64) -> Option<Box<dyn Undo>> {
-        let (chunks, retention) = (self.samples.chunks(), self.options.retention);
-        let drops = retention > 0 && chunks.front()?.end.time < time.saturating_sub(retention);
-        let last = chunks.back().filter(|last| last.end.time <= time && !drops)?.clone();
-        Some(Box::new(Tail { before: chunks.len() - 1, last, links: self.links.clone() }))
+    /// Returns what undoes a sample at this time.
+    pub fn undo_of_add(&self, time: u64) -> Box<dyn Undo> {
+        // The series stops sharing the chunk that a late sample writes anew, and the nodes above it.
+        const REWRITTEN: usize = 8 << 10;
+        let is_late = self.last().is_some_and(|last| time < last.time);
+        let copied = size_of::<Before>() + self.samples.memory_of_tail() + size_of_val(self.rules());
+        let memory = copied + if is_late { REWRITTEN } else { 0 };
+        Box::new(Before { samples: self.samples.clone(), links: self.links.clone(), memory })
+    }
+
+    /// Panics unless the chunks, the rules and the count of memory are in order.
+    pub fn check_invariants(&self) {
+        self.samples.check_invariants();
+        assert!(self.links.is_none() || self.source().is_some() || !self.rules().is_empty());
+        let mut copy = self.clone();
+        self.rules().iter().for_each(|rule| rule.check_invariants(&mut copy.samples));
+        copy.measure();
+        assert_eq!(self.described, copy.described);
     }
 
     pub(crate) fn memory(&self) -> usize {
         allocated(size_of::<Series>()) + self.described + self.samples.memory()
     }
 
-    fn add_late(
-        &mut self,
-        last: Sample,
-        mut new: Sample,
-        policy: Policy,
-        compacted: &mut Vec<Compacted>,
-    ) -> Result<Added, Refused> {
-        let (oldest, layout) = (self.oldest(), self.layout());
-        if new.time < oldest {
+    /// Returns what is to be stored for a sample that is not behind the last one.
+    fn late_arrival(&self, last: Sample, mut sample: Sample, policy: Policy) -> Result<Arrival, Refused> {
+        if sample.time < self.oldest() {
             return Err(Refused::TooOld);
         }
-        let old = Some(last).filter(|last| last.time == new.time);
-        let old = old.or_else(|| self.between(new.time, new.time, false).next());
-        new.value = old.map_or(Ok(new.value), |old| policy.join(old.value, new.value))?;
-        self.samples.put(new, layout);
-        for (at, rule) in rules_of(&mut self.links) {
-            if !rule.take_at_once(last, new, old.is_none()) {
-                let each = &mut |change| compacted.push(Compacted(at, change));
-                rule.revise(&self.samples, (new.time, new.time), (oldest, last.time), each);
-            }
-        }
-        Ok(Added::Late)
+        let old = Some(last).filter(|last| last.time == sample.time);
+        let old = old.or_else(|| self.between(sample.time, sample.time, false).next());
+        sample.value = old.map_or(Ok(sample.value), |old| policy.join(old.value, sample.value))?;
+        Ok(Arrival { sample, last: Some(last), is_new: old.is_none() })
     }
 
-    fn ignores(&self, last: Sample, new: Sample) -> bool {
+    /// Returns whether a sample is too near to the last one. At the time of that one, a policy that the command names comes first.
+    fn ignores(&self, last: Sample, new: Sample, on_duplicate: Policy) -> bool {
         let Options { policy, ignored_time, ignored_value, .. } = self.options;
         policy == Some(Policy::Last)
+            && (new.time > last.time || on_duplicate == Policy::Last)
             && new.time.checked_sub(last.time).is_some_and(|passed| passed <= ignored_time)
             && (new.value - last.value).abs() <= ignored_value
             && self.source().is_none()
     }
 
     /// Returns the earliest time that the retention allows.
-    fn oldest(&self) -> u64 {
+    pub(crate) fn oldest(&self) -> u64 {
         match self.options.retention {
             0 => 0,
             retention => self.last().map_or(0, |last| last.time.saturating_sub(retention)),
@@ -361,9 +414,23 @@ impl Series {
     }
 
     fn drop_hidden(&mut self) {
-        if let Some(to) = self.oldest().checked_sub(1) {
-            self.samples.remove(0, to, self.layout());
+        let last = self.oldest().checked_sub(1).and_then(|to| self.samples.between(0, to, true).next());
+        if let Some(last) = last {
+            self.drop_up_to(last.time);
         }
+    }
+
+    #[inline]
+    fn drop_hidden_chunks(&mut self) {
+        if let Some(end) = self.samples.end_of_chunks_before(self.oldest()) {
+            self.drop_up_to(end);
+        }
+    }
+
+    /// Frees the samples up to the one at this time.
+    fn drop_up_to(&mut self, last: u64) {
+        rules_of(&mut self.links).for_each(|(_, rule)| rule.expire(&mut self.samples, last));
+        self.samples.remove(0, last, self.layout());
     }
 
     fn layout(&self) -> Layout {
@@ -390,23 +457,21 @@ fn rules_of(links: &mut Option<Box<Links>>) -> impl Iterator<Item = (usize, &mut
     links.iter_mut().flat_map(|links| &mut links.rules).enumerate()
 }
 
-/// The end of a series before a sample came.
+/// A series before a sample came. It shares its sealed chunks with the series.
 #[derive(Debug)]
-struct Tail {
-    /// The number of chunks before the last one.
-    before: usize,
-    last: Chunk,
+struct Before {
+    samples: Samples,
     links: Option<Box<Links>>,
+    memory: usize,
 }
 
-impl Undo for Tail {
+impl Undo for Before {
     fn memory(&self) -> usize {
-        self.last.memory() + self.links.as_ref().map_or(0, |links| of_vector(&links.rules))
+        self.memory
     }
 
     fn apply(self: Box<Self>, value: &mut dyn Value) {
         let series: &mut Series = value.downcast_mut().expect("the command leaves the type as it is");
-        series.samples.cut(self.before, Some(self.last));
-        series.links = self.links;
+        (series.samples, series.links) = (self.samples, self.links);
     }
 }

@@ -1,6 +1,8 @@
-//! Random changes and queries of a series, beside a map of its samples. Values are small integers, so that sums are exact.
+//! Random queries of a series, beside a map of its samples. Values are small integers, so that sums are exact.
+//!
+//! The model of changes and compactions is in `crates/testing/structures`.
 
-use datatypes::extension::{Extension, Field, Fields, Loaded, ReadField, Value};
+use datatypes::extension::Value;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use timeseries::*;
@@ -28,7 +30,6 @@ enum Step {
     Next(u64, u8),
     At(u64, u8),
     Delete(u64, u64),
-    Reload,
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
@@ -36,54 +37,26 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         8 => (0..12_u64, any::<u8>()).prop_map(|(ahead, value)| Step::Next(ahead, value)),
         4 => (0..500_u64, any::<u8>()).prop_map(|(time, value)| Step::At(time, value)),
         1 => (0..500_u64, 0..90_u64).prop_map(|(from, length)| Step::Delete(from, from + length)),
-        1 => Just(Step::Reload),
     ];
     prop::collection::vec(step, 0..150)
 }
 
-fn fields_of(series: &Series) -> Vec<ReadField> {
-    let read = |field| match field {
-        Field::Integer(number) => ReadField::Integer(number),
-        Field::Double(number) => ReadField::Double(number),
-        Field::Bytes(bytes) => ReadField::Bytes(bytes.to_vec()),
-        Field::Printed(_) => unreachable!("a series has its bytes"),
-    };
-    (0..).map_while(|index| series.field(index)).map(read).collect()
-}
-
-fn reloaded(series: &Series) -> Series {
-    let Ok(Loaded::Unfinished(mut loader)) =
-        (KIND.load)(series.format(), &mut Fields::from(fields_of(series)))
-    else {
-        panic!("the fields are refused")
-    };
-    let value: Extension = loader.step(1).expect("a series").expect("it is complete");
-    value.downcast::<Series>().expect("a series").clone()
-}
-
-/// Does the steps with a series and the destination of its rule, and returns the samples that the series should have.
-fn play(series: &mut Series, destination: &mut Series, steps: &[Step]) -> Model {
+/// Does the steps with a series, and returns the samples that it should have.
+fn play(series: &mut Series, steps: &[Step]) -> Model {
     let mut model = Model::new();
     for &step in steps {
-        let (mut compacted, last) = (Vec::new(), series.last().map_or(0, |last| last.time));
+        let last = series.last().map_or(0, |last| last.time);
         match step {
             Step::Next(time, value) | Step::At(time, value) => {
                 let time = if matches!(step, Step::Next(..)) { last + time } else { time };
-                let may_compact = series.may_compact(time, true);
-                let added = series.add(Sample { time, value: value.into() }, Policy::Sum, &mut compacted);
-                assert!(may_compact || compacted.is_empty(), "{step:?}");
-                added.into_iter().for_each(|_| *model.entry(time).or_default() += f64::from(value));
+                let sample = Sample { time, value: value.into() };
+                series.add(sample, Policy::Sum, &mut Vec::new()).expect("there is no retention");
+                *model.entry(time).or_default() += sample.value;
             }
             Step::Delete(from, to) => {
                 let count = model.extract_if(from..=to, |_, _| true).count() as u64;
-                assert_eq!(series.delete(from, to, &mut compacted), Ok(count));
+                assert_eq!(series.delete(from, to, &mut Vec::new()), Ok(count));
             }
-            Step::Reload => *series = reloaded(series),
-        }
-        compacted.into_iter().for_each(|Compacted(_, change)| _ = destination.follow(change));
-        let retention = series.options().retention;
-        if let Some((&last, _)) = model.last_key_value().filter(|_| retention > 0) {
-            model.retain(|&time, _| time + retention >= last);
         }
     }
     model
@@ -154,22 +127,11 @@ fn new(options: Options) -> Series {
 
 proptest! {
     #[test]
-    fn a_series_has_the_samples_of_its_retention(mut steps in steps(), retention in prop_oneof![Just(0), 1..200_u64], is_plain: bool) {
-        steps.retain(|step| retention == 0 || !matches!(step, Step::Delete(..)));
-        let mut series = new(Options { retention, is_plain, ..OPTIONS });
-        let model = play(&mut series, &mut new(OPTIONS), &steps);
-        prop_assert_eq!(rows(&Range::ALL, &series, None), Vec::from_iter(model.clone()));
-        prop_assert_eq!(series.count(), model.len() as u64);
-        prop_assert_eq!(fields_of(&reloaded(&series)), fields_of(&series));
-        prop_assert!(series.chunks().all(|chunk| chunk.size <= 2 * 48));
-    }
-
-    #[test]
     fn buckets_are_equal_in_both_directions(
         steps in steps(), aggregator in aggregator(), duration in 1..60_u64, align in 0..100_u64, from in 0..400_u64, length in 0..400_u64,
     ) {
         let mut series = new(OPTIONS);
-        let (model, buckets) = (play(&mut series, &mut new(OPTIONS), &steps), Buckets { duration, align });
+        let (model, buckets) = (play(&mut series, &steps), Buckets { duration, align });
         let how = |shows_empty| Some(Aggregation { aggregators: vec![aggregator], buckets, stamp: Stamp::Start, shows_empty });
         let range = Range { from, to: from + length, aggregation: how(false), ..Range::ALL };
         assert_near(&rows(&range, &series, None), &expected_rows(&model, aggregator, buckets, (from, from + length)));
@@ -180,24 +142,6 @@ proptest! {
             assert_near(&without_nan(backwards), &without_nan(rows(&range, &series, None)));
         }
     }
-
-    #[test]
-    fn a_compaction_has_the_buckets_of_its_source(steps in steps(), aggregator in aggregator(), duration in 1..60_u64, align in 0..100_u64) {
-        let (mut series, mut destination, buckets) = (new(OPTIONS), new(OPTIONS), Buckets { duration, align });
-        series.set_links(None, vec![Rule::new(b"d", aggregator, buckets)]);
-        let model = play(&mut series, &mut destination, &steps);
-        let expected = expected_rows(&model, aggregator, buckets, (0, 10_000));
-        assert_near(&rows(&Range::ALL, &destination, series.latest_for(b"d")), &expected);
-        prop_assert_eq!(destination.count(), expected.len().saturating_sub(1) as u64);
-    }
-}
-
-#[test]
-fn an_open_bucket_outlives_the_retention() {
-    let (mut series, mut destination) = (new(Options { retention: 5, ..OPTIONS }), new(OPTIONS));
-    series.set_links(None, vec![Rule::new(b"d", Aggregator::Sum, Buckets { duration: 1000, align: 0 })]);
-    play(&mut series, &mut destination, &[[Step::Next(1, 2), Step::Reload]; 1000].concat());
-    assert_eq!((rows(&Range::ALL, &destination, None), series.count()), (vec![(0, 1998.0)], 6));
 }
 
 #[test]

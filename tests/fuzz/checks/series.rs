@@ -8,10 +8,10 @@ use timeseries::{
 
 const BUCKETS: Buckets = Buckets { duration: 7, align: 3 };
 
-/// Returns the fields of a series with several chunks and a rule.
+/// Returns the fields of a series with several chunks, and a rule with notes.
 fn fields() -> (Series, Vec<ReadField>) {
     let options = Options {
-        retention: 0,
+        retention: 800,
         chunk_size: 48,
         is_plain: false,
         policy: None,

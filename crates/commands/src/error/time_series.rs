@@ -12,6 +12,7 @@ impl From<Refused> for CommandError {
             Refused::BucketTooOld => {
                 "When a series has compactions, deleting samples or compaction buckets beyond the series retention period is not possible"
             }
+            Refused::BucketLost => "a compaction rule cannot compute this bucket, because samples that it needs have expired",
         })
     }
 }

@@ -1,6 +1,6 @@
 //! The commands that change samples: TS.ADD, TS.MADD, TS.INCRBY, TS.DECRBY and TS.DEL.
 
-use super::access::{change, existing, finite, foresee, natural, series_of};
+use super::access::{existing, finite, foresee, natural, series_of};
 use super::create::{defaults, make, Named};
 use super::links::{self, NO_COMPACTION};
 use super::{request, Outcome};
@@ -76,7 +76,7 @@ pub(super) fn further_of_many(outlook: Outlook<'_>, args: Args<'_>, each: &mut d
 /// Keeps what undoes TS.ADD, TS.INCRBY or TS.DECRBY.
 pub(super) fn before_adding(value: &dyn Value, call: &Call<'_>) -> Option<Box<dyn Undo>> {
     let series: &Series = value.downcast()?;
-    series.undo_of_add(time_of(call.args, call.now_ms, series.last()).ok()?)
+    Some(series.undo_of_add(time_of(call.args, call.now_ms, series.last()).ok()?))
 }
 
 /// A sample that is to be added.
@@ -113,12 +113,12 @@ fn add_to(cx: &mut Exec, key: Key, addition: Addition) -> Outcome<Option<Done>> 
         !leaves_destinations && series.may_compact(sample.time, true)
     })?;
     let (config, mut compacted) = (cx.config, Vec::new());
-    let added = change(cx, &key, |series| {
+    let added = links::change_samples(cx, &key, leaves_destinations, |series, if_lost| {
         let policy = on_duplicate
             .or(series.options().policy)
             .or_else(|| defaults(config).policy)
             .unwrap_or(Policy::Block);
-        let added = series.add(sample, policy, &mut compacted)?;
+        let added = series.add_or(if_lost, sample, policy, &mut compacted)?;
         Ok((
             Done { added, policy, has_compacted: !compacted.is_empty() },
             !matches!(added, Added::Ignored(_)),
@@ -242,8 +242,8 @@ pub(super) fn del(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         return Err(CommandError::WrongArity("ts.del"));
     }
     links::check_destinations(cx, &key, |_| !leaves_destinations)?;
-    let count = change(cx, &key, |series| {
-        Ok(series.delete(from, to, &mut compacted).map(|count| (count, count > 0))?)
+    let count = links::change_samples(cx, &key, leaves_destinations, |series, if_lost| {
+        series.delete_or(if_lost, (from, to), &mut compacted).map(|count| (count, count > 0))
     })?;
     let count = count.ok_or_else(CommandError::no_series)?;
     if !leaves_destinations && !compacted.is_empty() {

@@ -14,7 +14,7 @@ use crate::state::search::has_all_slots;
 use config::series::{Compaction, MOST_RULES};
 use keyspace::{Key, View};
 use resp::{Args, Reply};
-use timeseries::{Aggregator, Buckets, Change, Compacted, Options, Rule, Sample, Series};
+use timeseries::{Aggregator, Buckets, Change, Compacted, IfLost, Options, Refused, Rule, Sample, Series};
 
 /// The option of a command on a source that leaves the destinations as they are.
 pub(super) const NO_COMPACTION: &str = "NOCOMPACT";
@@ -87,6 +87,28 @@ pub(super) fn check_destinations(cx: &Exec, key: &Key, compacts: impl Fn(&Series
     rules.iter().try_for_each(|rule| check_destination(cx, key, &rule.destination))
 }
 
+/// Lets `attempt` change the samples of a series, as [`change`] does.
+///
+/// A change that a rule cannot follow is refused, unless no destination depends on it: another node has accepted it and sends the
+/// changes of the destinations, the command `leaves_destinations`, or the rules have ended.
+#[inline]
+pub(super) fn change_samples<T>(
+    cx: &mut Exec,
+    key: &Key,
+    leaves_destinations: bool,
+    mut attempt: impl FnMut(&mut Series, IfLost) -> Result<(T, bool), Refused>,
+) -> Outcome<Option<T>> {
+    let is_free = leaves_destinations || cx.session.stream.is_some();
+    let (if_lost, mut is_lost) = (if is_free { IfLost::Skip } else { IfLost::Refuse }, false);
+    let outcome = change(cx, key, |series| {
+        Ok(attempt(series, if_lost).inspect_err(|refused| is_lost = *refused == Refused::BucketLost)?)
+    });
+    if is_lost && rules(&cx.keys, key.bytes).next().is_none() {
+        return change(cx, key, |series| Ok(attempt(series, IfLost::Skip)?));
+    }
+    outcome
+}
+
 /// Makes the changes that the rules of a series demand, and logs them.
 #[inline]
 pub(super) fn compact(cx: &mut Exec, key: &Key, compacted: Vec<Compacted>) {
@@ -113,16 +135,17 @@ pub(super) fn compact(cx: &mut Exec, key: &Key, compacted: Vec<Compacted>) {
     }
 }
 
-/// Gives a source its rules, and the destination of the last one its source.
-fn link(cx: &mut Exec, source: Key, destination: Key, rules: Vec<Rule>) {
-    for (key, name, rules, event) in [
-        (source, None, rules, Event::TS_CREATERULE_SRC),
-        (destination, Some(source.bytes.into()), Vec::new(), Event::TS_CREATERULE_DEST),
+/// Gives a source the rules that it keeps and a new one, and the destination of that one its source.
+fn link(cx: &mut Exec, source: Key, destination: Key, kept: Vec<Rule>, new: Rule) {
+    for (key, name, kept, new, event) in [
+        (source, None, kept, Some(new), Event::TS_CREATERULE_SRC),
+        (destination, Some(source.bytes.into()), Vec::new(), None, Event::TS_CREATERULE_DEST),
     ] {
         let set = |series: &mut Series| {
             // A file of Redis may have the name that the series had before a RENAME.
             series.set_name(key.bytes);
-            series.set_links(name, rules);
+            series.set_links(name, kept);
+            new.into_iter().for_each(|rule| series.add_rule(rule));
             Ok(((), true))
         };
         change(cx, &key, set).expect("it is a series");
@@ -154,7 +177,7 @@ pub(super) fn createrule(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
             cx.keys.find_for_write(&cx.keys.locate(end));
         }
     }
-    let mut kept: Vec<Rule> = rules(&cx.keys, from.bytes).cloned().collect();
+    let kept: Vec<Rule> = rules(&cx.keys, from.bytes).cloned().collect();
     let refusal = match () {
         () if source(&cx.keys, from.bytes).is_some() => "the source key already has a source rule",
         () if source(&cx.keys, to.bytes).is_some() => "the destination key already has a src rule",
@@ -165,8 +188,7 @@ pub(super) fn createrule(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
     if !refusal.is_empty() {
         return Err(CommandError::of_series(refusal));
     }
-    kept.push(Rule::new(to.bytes, aggregator, Buckets { duration, align }));
-    link(cx, from, to, kept);
+    link(cx, from, to, kept, Rule::new(to.bytes, aggregator, Buckets { duration, align }));
     reply.ok();
     Ok(())
 }
@@ -270,7 +292,8 @@ pub(super) fn follow_policy(cx: &mut Exec, key: Key, policy: Vec<(Compaction, Ve
         ];
         cx.log(&words);
         let aggregator = Aggregator::named(aggregator.as_bytes()).expect("the directive has the same names");
-        rules.push(Rule::new(&name, aggregator, Buckets { duration, align }));
-        link(cx, key, destination, rules.clone());
+        let rule = Rule::new(&name, aggregator, Buckets { duration, align });
+        link(cx, key, destination, rules.clone(), rule.clone());
+        rules.push(rule);
     }
 }

@@ -42,6 +42,100 @@ fn near_samples_are_ignored_also_if_the_option_follows_the_labels() {
 }
 
 #[test]
+fn the_policy_of_a_command_comes_before_that_of_the_series() {
+    check(
+        &mut TestNode::new(),
+        "TS.ADD k 1000 1 DUPLICATE_POLICY last -> :1000
+        TS.ADD k 1000 1 ON_DUPLICATE sum -> :1000
+        TS.ADD k 1000 2 ON_DUPLICATE block -> -ERR TSDB: Error at upsert..
+        TS.ALTER k IGNORE 5 10 -> +OK
+        TS.ADD k 1000 3 ON_DUPLICATE max -> :1000
+        TS.ADD k 1000 4 -> :1000
+        TS.ADD k 1001 5 ON_DUPLICATE sum -> :1000
+        TS.GET k -> *2 :1000 +3",
+    );
+}
+
+/// Returns a node whose series `k` keeps 10 ms, and has had the value 1 at each time up to 99. `d` gets a value for each 100 ms.
+fn with_long_bucket(aggregator: &str) -> TestNode {
+    let mut node = TestNode::new();
+    node.check("TS.CREATE k RETENTION 10 DUPLICATE_POLICY last CHUNK_SIZE 48 UNCOMPRESSED", "+OK");
+    node.check("TS.CREATE d", "+OK");
+    node.check(&format!("TS.CREATERULE k d AGGREGATION {aggregator} 100"), "+OK");
+    (0..100).for_each(|time| node.check(&format!("TS.ADD k {time} 1"), &format!(":{time}")));
+    node
+}
+
+#[test]
+fn late_samples_count_in_a_bucket_that_is_longer_than_the_retention() {
+    for (aggregator, open, closed) in [("sum", 109, 118), ("max", 10, 20), ("count", 100, 100)] {
+        check(
+            &mut with_long_bucket(aggregator),
+            &format!(
+                "TS.ADD k 95 10 -> :95
+                TS.GET d LATEST -> *2 :0 +{open}
+                TS.INCRBY k 1 TIMESTAMP 101 -> :101
+                TS.MADD k 95 0 k 96 20 -> *2 :95 :96
+                TS.RANGE d - + -> *1 *2 :0 +{closed}
+                TS.DEL k 96 96 -> -ERR TSDB: When a series has compactions.."
+            ),
+        );
+    }
+}
+
+#[test]
+fn deleting_the_last_sample_leaves_the_bucket_before_it_whole() {
+    check(
+        &mut with_long_bucket("sum"),
+        "TS.ADD k 105 7 -> :105
+        TS.DEL k 100 + -> :1
+        TS.RANGE d - + -> *1 *2 :0 +100
+        TS.ADD k 99 3 -> :99
+        TS.RANGE d - + LATEST -> *1 *2 :0 +102
+        TS.ADD k 100 5 -> :100
+        TS.RANGE d - + LATEST -> *2 *2 :0 +102 *2 :100 +5",
+    );
+}
+
+#[test]
+fn a_change_among_expired_samples_is_refused_while_a_destination_depends_on_it() {
+    const LOST: &str =
+        "-ERR TSDB: a compaction rule cannot compute this bucket, because samples that it needs have expired";
+    let nodes = [(); 2].map(|()| with_long_bucket("sum"));
+    let [mut node, mut replica] = nodes.map(|mut node| {
+        node.check("TS.ALTER k RETENTION 0", "+OK");
+        node
+    });
+    check(
+        &mut node,
+        &format!(
+            "TS.ADD k 88 5 -> {LOST}
+            TS.DEL k 88 90 -> {LOST}
+            TS.DEL k 89 90 -> :2
+            TS.ADD k 89 5 -> :89
+            TS.GET d LATEST -> *2 :0 +103
+            DEL d -> :1
+            TS.ADD k 88 5 -> :88"
+        ),
+    );
+    replica.follow_a_primary();
+    replica.check("TS.ADD k 88 5", ":88");
+    replica.check("TS.DEL k 0 90", ":3");
+}
+
+#[test]
+fn an_average_over_time_reaches_the_next_number_behind_nan() {
+    check(
+        &mut TestNode::new(),
+        "TS.CREATE k -> +OK
+        TS.CREATE d -> +OK
+        TS.CREATERULE k d AGGREGATION twa 10 -> +OK
+        TS.MADD k 0 0 k 15 nan k 20 20 -> *3 :0 :15 :20
+        TS.RANGE d - + -> *1 *2 :0 +5",
+    );
+}
+
+#[test]
 fn the_log_has_what_the_clock_and_the_configuration_have_decided() {
     let mut node = TestNode::new();
     node.configure("ts-duplicate-policy", "max");
