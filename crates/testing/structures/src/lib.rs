@@ -46,6 +46,7 @@ mod hash;
 mod json;
 mod list;
 mod listpack;
+mod series;
 mod set;
 mod sorted_set;
 mod stream;
@@ -60,6 +61,7 @@ structures! {
     json: 30,
     list: 200,
     listpack: 50,
+    series: 100,
     set: 200,
     sorted_set: 200,
     stream: 300,
