@@ -327,6 +327,32 @@ fn big_values_are_kept_by_reference_and_freed() {
 }
 
 #[test]
+fn a_removed_value_stays_whole_for_the_reply_that_has_it() {
+    for (len, is_thrifty) in [(3 << 20, false), (3 << 20, true), (100 << 10, true)] {
+        let (mut keys, buffer) = (keyspace(), std::sync::Arc::new(vec![7u8; len]));
+        let at = keys.locate(b"big");
+        keys.set_thrifty(is_thrifty);
+        keys.insert(0, at, b"big", NewValue::Shared(buffer.clone(), Form::Auto), None, AccessClock::new(0));
+        assert!(keys.remove(0, at, b"big"));
+        keys.check_invariants();
+        while keys.background(1) {}
+        assert_eq!((keys.garbage_memory(), keys.take_orphaned()), (0, len));
+        assert!(std::sync::Arc::into_inner(buffer) == Some(vec![7u8; len]));
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "it fills megabytes")]
+fn a_heap_counts_a_populated_chunk_as_resident() {
+    let mut keys = keyspace();
+    keys.supply_chunk(crate::Chunk::populate().expect("the system has memory"));
+    // The first chunk is in small pages.
+    (0..220u64).for_each(|n| insert(&mut keys, 0, format!("{{t}}{n}").as_bytes(), &[1; 10_000], None));
+    keys.check_invariants();
+    assert!(keys.memory().mapped > 4_000_000, "{:?}", keys.memory());
+}
+
+#[test]
 #[cfg_attr(miri, ignore = "it takes its many keys; the twin's duel defragments too")]
 fn deleting_most_keys_gives_memory_back() {
     let mut keys = keyspace();

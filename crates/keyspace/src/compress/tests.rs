@@ -321,3 +321,26 @@ fn a_moved_value_does_not_read_as_the_one_that_had_its_place() {
     }
     assert!(node.keys.stats().moves.moved_keys >= 9000);
 }
+
+/// The hashes lie in the last slot, with which a round ends in each database.
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_step_of_expiry_decompresses_few_hashes_and_forgets_none() {
+    let mut node = Node::new(ON);
+    let tag = (0u32..).map(|n| n.to_string()).find(|tag| slot::slot_of(tag.as_bytes()).get() == SLOTS - 1);
+    let (tag, limits) = (tag.expect("each slot has a number"), hash::Limits::with_seed(1));
+    for number in 0..20 {
+        node.command(&format!("{{{tag}}}{number}"), |view, key| {
+            let mut hash = view.edit::<Hash>(key).expect("a hash");
+            (0..40).for_each(|field| _ = hash.set(&[field], &[b'v'; 60], SetExpiry::End, 0, &limits));
+            hash.set(b"brief", b"1", SetExpiry::At(FAR), 0, &limits);
+        });
+    }
+    node.rounds(3);
+    assert_eq!((node.keys.compressed().values, node.keys.volatile_len(0)), (20, 20));
+    for left in (0..20).rev() {
+        node.keys.active_expire(FAR + 1, 50, |_| true, |_, _, _| ());
+        assert_eq!(node.keys.volatile_len(0), left);
+        node.keys.check_invariants();
+    }
+}

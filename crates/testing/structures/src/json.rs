@@ -58,7 +58,7 @@ impl Selector {
                 change.apply_within(value, descends, &|name, rank| match self {
                     Selector::Members(names) => names.iter().any(|wanted| wanted == name),
                     Selector::Slice(start, end, step) => {
-                        (*start..*end).contains(&rank) && (rank - start) % step == 0
+                        (*start..*end).contains(&rank) && (rank - start).is_multiple_of(*step)
                     }
                     Selector::DescendantsNamed(wanted) => wanted == name,
                     _ => true,
@@ -259,7 +259,7 @@ impl Life {
             let rank = if draw.flag() { longest } else { draw.below(all.len()) };
             path += &match value {
                 Container(true, _) => format!("[{}]", quoted(&all[rank].0)),
-                _ if rank % 2 == 0 => format!("[{rank}]"),
+                _ if rank.is_multiple_of(2) => format!("[{rank}]"),
                 _ => format!("[-{}]", all.len() - rank),
             };
             ranks.push(rank);

@@ -202,7 +202,7 @@ impl Keys {
     /// Deletes all keys but every nth, or all of them. That leaves tables and pages sparse.
     pub fn thin_out(&mut self, draw: &mut Draw) {
         let step = draw.pick(&[2, 3, 10, 100, usize::MAX]);
-        let gone = self.names().enumerate().filter(|(nth, _)| (nth + 1) % step != 0);
+        let gone = self.names().enumerate().filter(|(nth, _)| !(nth + 1).is_multiple_of(step));
         for (db, name) in gone.map(|(_, (db, name))| (db, name.to_vec())).collect::<Vec<_>>() {
             self.delete(db, &name);
         }
