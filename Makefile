@@ -38,7 +38,7 @@ CARGO_DENY := cargo-deny=0.19.0
 ACTIONLINT := actionlint=1.7.12
 CARGO_FUZZ := cargo-fuzz@0.13.2
 # The last release of Ringslot, from which users upgrade.
-RELEASED := 3986c9edab1b6a357b14eb952f668b9f693e2750
+RELEASED := 6378729f9a81b54a6325ff0c2eb5736e8bc6682d
 
 # The local cluster: primaries, replicas of each, the first port, data cores of each node, the nodes' directory.
 # With PLAIN_PORT, it is one primary with two replicas, which have plain ports from that one on.
