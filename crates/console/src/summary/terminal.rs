@@ -33,7 +33,7 @@ impl fmt::Display for Summary {
             writeln!(f, "  {}", finding.problem.advice)?;
         }
         for difference in &self.directives.differences {
-            writeln!(f, "\nValues of {}:", printable_message(&difference.name))?;
+            writeln!(f, "\nValues of {}:", printable_message(difference.name))?;
             difference
                 .values
                 .iter()
