@@ -20,8 +20,10 @@ use std::sync::Arc;
 
 /// The kind of the record's lines, which have the rules of a user.
 const RULES: &str = "rules";
-/// The kind of the record's lists of passwords that a user's line has lost. The newest hash is the first.
+/// The kind of the record's lists of passwords that a user's line has lost, or that the cluster has given it. The newest hash is the first.
 const FORMER: &str = "former";
+/// The kinds of the record's lines that have the three parts of a shared user, each with the date of its last change.
+const PARTS: [&str; 3] = ["passwords", "state", "permissions"];
 /// How many such passwords of a user are remembered.
 const MOST_FORMER: usize = 16;
 
@@ -30,7 +32,7 @@ const MOST_FORMER: usize = 16;
 pub enum Conflict {
     /// The line is gone, and the cluster has the user. A file may just be missing.
     Removed,
-    /// The line has a password again that the cluster has revoked. The file may be an old copy.
+    /// The edit would bring back a password that the cluster has revoked. The file may be an old copy.
     Revoked,
     /// There is no record, the file is newer than the last change, and the cluster takes a password that the line does not.
     Undated,
@@ -95,10 +97,13 @@ impl Edits {
     /// the user is gone from this node.
     pub fn lay_over(&mut self, entry: &Entry, users: &mut Users) -> Result<bool, Conflict> {
         let name = entry.name();
+        self.note_shared(entry, users);
         let Some(edit) = self.pending.get_mut(name) else { return Ok(false) };
         let shared = users.find(name).map(|(_, user)| user.clone());
         let former = self.record.find(FORMER, name).and_then(Entry::words).unwrap_or_default();
-        let merged = edit.onto(shared.as_ref(), self.date >= Some(made_ms(entry)), former);
+        let changed_ms = |part| self.record.find(part, name).filter(|_| shared.is_some()).map(Entry::stamp);
+        let is_later = PARTS.map(|part| self.date >= changed_ms(part).or(Some(made_ms(entry))));
+        let merged = edit.onto(shared.as_ref(), is_later, former);
         (edit.has_conflict, edit.is_ahead) = (merged.is_err(), false);
         if edit.has_conflict {
             users.remove(name);
@@ -107,6 +112,26 @@ impl Edits {
             edit.is_ahead = users.put(user).is_ok();
         }
         Ok(edit.is_ahead)
+    }
+
+    /// Notes the passwords that `users` have just got from this entry, and which parts it has changed, if the user has a line.
+    pub fn note_shared(&mut self, entry: &Entry, users: &Users) {
+        let name = entry.name();
+        let Some((_, user)) = users.find(name).filter(|_| self.record.find(RULES, name).is_some()) else {
+            return PARTS.iter().for_each(|part| self.record.retain(part, |other| other != name));
+        };
+        let hashes: Vec<Vec<u8>> = user.rules().into_iter().filter(|rule| rule.starts_with(b"#")).collect();
+        let blank = User::without_rights(Arc::clone(user.name()), false);
+        let state = blank.with_login_of(user).with_passwords_of(&blank);
+        let parts =
+            [blank.with_passwords_of(user), state, user.with_login_of(&blank)].map(|part| part.rules());
+        let known = |kind| self.record.find(kind, name).and_then(Entry::words).unwrap_or_default();
+        let older = known(FORMER).iter().filter(|hash| !hashes.contains(hash)).take(MOST_FORMER);
+        let former = hashes.iter().chain(older).cloned().collect();
+        let lines = PARTS.into_iter().zip(parts).chain([(FORMER, former)]);
+        for (kind, words) in Vec::from_iter(lines.filter(|(kind, words)| known(kind) != &words[..])) {
+            self.record.add(kind, Lines::from([(name.to_vec(), words)]), made_ms(entry));
+        }
     }
 
     /// A command on this node has shared these users as they are in force.
@@ -142,11 +167,12 @@ impl Edits {
 }
 
 impl Edit {
-    /// Returns what the edit makes of the cluster's user, which is `None` if it is deleted. `is_later` than the cluster's last change.
+    /// Returns what the edit makes of the cluster's user, which is `None` if it is deleted. `is_later` than the cluster's last change
+    /// of each of the [`PARTS`].
     fn onto(
         &self,
         shared: Option<&User>,
-        is_later: bool,
+        is_later: [bool; 3],
         former: &[Vec<u8>],
     ) -> Result<Option<User>, Conflict> {
         let Some(line) = &self.after else {
@@ -157,20 +183,28 @@ impl Edit {
             };
         };
         // Rules 1 and 2, for the part in which two users are the `same`.
-        let takes = |same: fn(&User, &User) -> bool| match &self.before {
+        let takes = |is_later: bool, same: fn(&User, &User) -> bool| match &self.before {
             Some(before) => !same(before, line) && (is_later || shared.is_some_and(|it| same(before, it))),
             None => is_later,
         };
+        // The passwords of the earlier line that the cluster has revoked.
+        let missing_in_shared =
+            |user: &User| shared.map_or_else(|| user.password_hashes(), |it| lacking(user, it));
+        let revoked = self.before.as_ref().map(missing_in_shared).unwrap_or_default();
         let user = match shared {
-            None if takes(User::has_passwords_of) => line.clone(),
+            None if takes(is_later[0], User::has_passwords_of) => line.clone(),
             None => return Ok(None),
             Some(shared) => {
                 let removed = self.before.as_ref().map(|before| lacking(before, line)).unwrap_or_default();
                 let is_left = lacking(shared, line).iter().any(|hash| removed.contains(hash));
+                // Another node has shared the same edit, and a command has then revoked the rest of the line.
+                let is_done = lacking(shared, line).is_empty()
+                    && lacking(line, shared).iter().all(|hash| revoked.contains(hash))
+                    && line.takes_any_password() == shared.takes_any_password();
                 let [passwords, state, permissions] = [
-                    takes(User::has_passwords_of) || is_left,
-                    takes(|one, other| one.is_on() == other.is_on()),
-                    takes(|one, other| one.with_login_of(other) == *other),
+                    (takes(is_later[0], User::has_passwords_of) || is_left) && !is_done,
+                    takes(is_later[1], |one, other| one.is_on() == other.is_on()),
+                    takes(is_later[2], |one, other| one.with_login_of(other) == *other),
                 ]
                 .map(|is_taken| if is_taken { line } else { shared });
                 permissions.with_login_of(state).with_passwords_of(passwords)
@@ -181,8 +215,10 @@ impl Edit {
         if &line.name()[..] == DEFAULT && opens {
             return Ok(shared.cloned());
         }
-        let new = shared.map_or_else(|| user.password_hashes(), |shared| lacking(&user, shared));
-        match new.iter().any(|hash| former.iter().any(|rule| rule.ends_with(hash.as_bytes()))) {
+        let was_known = |hash: &String| {
+            revoked.contains(hash) || former.iter().any(|rule| rule.ends_with(hash.as_bytes()))
+        };
+        match missing_in_shared(&user).iter().any(was_known) {
             true => Err(Conflict::Revoked),
             false => Ok(Some(user)),
         }
@@ -271,6 +307,33 @@ mod tests {
         check(&["app on >a", "app on >b", "app on >a"], ("app on >b", READ_MS), Err(Conflict::Revoked));
         check(&["app on >a", "", "app on >a"], ("", READ_MS), Err(Conflict::Revoked));
         check(&["app on >a", "app on >b", "app on >a"], ("app on >a", READ_MS), Ok("app on >a"));
+    }
+
+    /// Lets the cluster make these changes, of which the last comes after the edit.
+    fn after_changes(lines: &[&str], changes: &[&str]) -> Result<Users, Conflict> {
+        let (mut edits, mut in_force) = start(lines);
+        let mut result = Ok(false);
+        for (stamp, change) in (EDIT_MS + 2 - changes.len() as u64..).zip(changes) {
+            let entry = entry("app", change, stamp);
+            apply([&entry], &mut in_force, context());
+            result = edits.lay_over(&entry, &mut in_force);
+        }
+        result.map(|_| in_force)
+    }
+
+    #[test]
+    fn no_edit_brings_back_a_password_that_a_command_has_revoked() {
+        check(&["app on >a", "app on >a >c"], ("app on >b", READ_MS), Err(Conflict::Revoked));
+        check(&["app on >a", "app on >a >b"], ("app on >b", READ_MS), Ok("app on >b"));
+        let changes = ["app on >b", "app on >c", "app on >c ~x"];
+        assert_eq!(after_changes(&["app on >a", "app on >b"], &changes), Err(Conflict::Revoked));
+    }
+
+    #[test]
+    fn a_later_command_for_another_part_leaves_an_edit_in_force() {
+        let lines = ["app on >a ~x ~y", "app on >a ~x"];
+        let changes = ["app on >a ~x ~y ~z", "app on >a >b ~x ~y ~z"];
+        assert_eq!(after_changes(&lines, &changes), Ok(users("app on >a >b ~x")));
     }
 
     #[test]

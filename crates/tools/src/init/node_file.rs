@@ -115,7 +115,7 @@ fn cluster(layout: &Layout<'_>, node: &Node<'_>) -> String {
     }
     text += "# After a restart of all nodes, a replica takes over if its primary stays away.\n\
              cluster-replica-validity-factor 0\n\
-             # ACL SETUSER and CONFIG SET on one node reach all nodes, and win against this file.\n\
+             # ACL SETUSER and CONFIG SET on one node reach all nodes, and win against unedited lines.\n\
              acl-cluster yes\n\
              config-cluster yes\n";
     if !layout.options.no_sync_commit {

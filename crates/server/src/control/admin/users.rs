@@ -165,11 +165,11 @@ impl SharedUsers {
         let (name, record) = (name.escape_ascii(), self.record_file.path.display());
         match conflict {
             Conflict::Removed => format!(
-                "The user '{name}' was removed from the configuration, but the cluster shares it (acl-cluster). To delete it, start \
-                 with its line once more, send ACL DELUSER {name}, and then remove the line. To keep it without a line, delete {record}."
+                "The user '{name}' was removed from the configuration, but as far as this node knows, the cluster shares it (acl-cluster). \
+                 To delete it, start with its line once more, send ACL DELUSER {name}, and then remove the line. To keep it without a line, delete {record}."
             ),
             Conflict::Revoked => format!(
-                "The configuration has a password of the user '{name}' again that the cluster has revoked (acl-cluster). Give it the \
+                "The edited configuration has a password of the user '{name}' that the cluster has revoked (acl-cluster). Give it the \
                  present password or a new one. Only ACL SETUSER brings the old one back."
             ),
             Conflict::Undated => format!(
@@ -279,6 +279,9 @@ impl Admin {
         shared
             .sharing
             .publish(names, Change { now_ms: unix_ms(), before, after, is_alone, knows_others, is_load });
+        for entry in names.iter().filter_map(|name| shared.sharing.ledger().find(sharing::USER, name)) {
+            shared.edits.note_shared(entry, after);
+        }
         if !is_load {
             shared.edits.handle_command(names);
         }
