@@ -42,6 +42,12 @@ fn load(file: &Path, sources: &mut dyn Sources) -> Result<Vec<String>, Box<dyn E
     std::env::set_current_dir(dir).map_err(|error| format!("Can't chdir to '{}': {error}", dir.display()))?;
     check_addresses(&config)?;
     check_directories(&config)?;
+    if config.acl_cluster()
+        && dir.is_relative()
+        && !config.cluster_config_file().is_some_and(|it| path(it).exists())
+    {
+        say("No node has run in this directory. To compare the users with the cluster's, check in the node's data directory.");
+    }
     if config.aclfile().is_some() || config.acl_cluster() {
         config = load_users_at_start(&config)?.0;
     }

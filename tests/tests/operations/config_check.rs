@@ -45,6 +45,15 @@ fn a_file_that_a_node_would_refuse_is_invalid() {
 }
 
 #[test]
+fn a_check_outside_of_the_data_directory_says_that_it_lacks_the_shared_users() {
+    let Answer { code, text } = check(
+        "node.conf",
+        "dir .; cluster-enabled yes; acl-cluster yes; cluster-secret 0123456789abcdef0123456789abcdef",
+    );
+    assert!(code == 0 && text.contains("check in the node's data directory"), "{text}");
+}
+
+#[test]
 fn each_risk_of_a_valid_file_is_one_warning() {
     let ca = Authority::new("ca");
     let [good, expired] = [ca.issue("node"), ca.issue_expired("node")].map(|own| {
