@@ -101,6 +101,13 @@ pub fn note_short(is_short: bool) {
     }
 }
 
+/// Keeps the system's allocator from reserving 64 MB for each thread if the address space is limited. To be called before threads start.
+pub fn spare_address_space() {
+    if rustix::process::getrlimit(rustix::process::Resource::As).current.is_some() {
+        purging::share_one_arena();
+    }
+}
+
 /// Releases the empty pages that mimalloc keeps for the calling thread, so that they can be given back. Only that thread notices
 /// what others have freed in its pages, and only while it allocates.
 pub fn release_own_pages() {
@@ -237,6 +244,12 @@ mod purging {
             // SAFETY: it takes two numbers, and any thread may call it. Blocks that exist are freed as they were made.
             unsafe { libc::mallopt(option, bytes as c_int) };
         }
+    }
+
+    /// Has all threads use one arena of the system's allocator.
+    pub(super) fn share_one_arena() {
+        // SAFETY: it takes two numbers, and any thread may call it.
+        unsafe { libc::mallopt(libc::M_ARENA_MAX, 1) };
     }
 
     /// Gives the free pages of the system's allocator back, which it keeps between blocks in use.

@@ -71,6 +71,7 @@ fn run(
     mut notes: Vec<String>,
     supervisor: Supervisor,
 ) -> Result<(), Box<dyn Error>> {
+    runtime::memory::spare_address_space();
     if config.disables_thp() {
         runtime::memory::keep_pages_small();
     }

@@ -1,5 +1,6 @@
 //! Kernels, containers and service managers.
 
+mod address_space;
 mod affinity;
 mod container;
 mod deploy;
