@@ -206,9 +206,13 @@ impl Series {
         self.measure();
     }
 
-    /// Adds a rule. Samples that are beyond the retention by now never count for it.
-    pub fn add_rule(&mut self, rule: Rule) {
+    /// Adds a rule. Samples that are beyond the retention by now never count for it, so it cannot compute their closed buckets. The
+    /// destination may have these from an earlier rule.
+    pub fn add_rule(&mut self, mut rule: Rule) {
         self.drop_hidden();
+        if let (Some(expired), Some(last)) = (self.oldest().checked_sub(1), self.last()) {
+            rule.whole_from = rule.buckets.of(expired).end.min(rule.buckets.of(last.time).start);
+        }
         let Links { source, mut rules } = *self.links.take().unwrap_or_default();
         rules.push(rule);
         self.set_links(source, rules);

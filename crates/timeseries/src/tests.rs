@@ -43,6 +43,15 @@ fn work_of(change: impl FnOnce()) -> u64 {
 }
 
 #[test]
+fn a_rule_that_is_made_again_refuses_a_closed_bucket_that_has_lost_samples() {
+    let mut series = filled(Aggregator::Sum, (4096, 3_600_000), 87_000, |_| 1.0);
+    series.set_links(None, Vec::new());
+    series.add_rule(Rule::new(b"d", Aggregator::Sum, Buckets { duration: DAY, align: 0 }));
+    let mut late = |time| series.add(Sample { time, value: 1.0 }, Policy::Last, &mut Vec::new()).map(drop);
+    assert_eq!((late(DAY - 1), late(DAY + 1)), (Err(crate::Refused::BucketLost), Ok(())));
+}
+
+#[test]
 fn late_changes_take_no_more_work_in_a_fuller_bucket() {
     type Values = fn(u64) -> f64;
     type Change = fn(&mut Series, u64, u64);

@@ -339,7 +339,10 @@ impl Life {
             fresh: Values::new(),
             made_at: self.last().map(|(last, _)| last),
             expired_until: 0,
-            stale_until: 0,
+            stale_until: self
+                .last()
+                .filter(|_| self.oldest() > 0)
+                .map_or(0, |(last, _)| buckets.of(self.oldest() - 1).end.min(buckets.of(last).start)),
             destination,
             latest_written: 0,
         });
