@@ -307,6 +307,19 @@ impl Definition {
         self.arguments_with(&self.synonyms)
     }
 
+    /// Returns whether an index with the `other` definition and these groups of synonyms has all that this one defines.
+    pub fn is_part_of<'a>(
+        mut self,
+        mut other: Definition,
+        mut groups: impl Iterator<Item = (&'a [u8], Vec<&'a [u8]>)>,
+    ) -> bool {
+        let (mut all, mut theirs) = (Synonyms::clone(&self.synonyms), Synonyms::default());
+        // No command tells of this option.
+        (self.skips_initial_scan, other.skips_initial_scan) = (false, false);
+        groups.all(|(group, terms)| all.add(group, &terms).and(theirs.add(group, &terms)).is_ok())
+            && self.arguments_with(&all) == other.arguments_with(&theirs)
+    }
+
     fn arguments_with(&self, synonyms: &Synonyms) -> Vec<Vec<u8>> {
         let mut out = vec![self.name.clone(), "ON".into(), self.source.name().into()];
         for (option, list) in [("PREFIX", Some(&self.prefixes)), ("STOPWORDS", self.stop_words.as_ref())] {

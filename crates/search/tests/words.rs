@@ -86,6 +86,18 @@ fn a_word_finds_the_terms_of_its_groups() {
 }
 
 #[test]
+fn a_definition_is_part_of_an_equal_one_that_has_its_synonyms() {
+    let parse = |text: &str| Definition::parse(slices(&split(text))).unwrap();
+    let is_part = |fields: &str, terms: &[&'static [u8]]| {
+        let groups = [(&b"g"[..], terms.to_vec())].into_iter();
+        parse("i SKIPINITIALSCAN SYNONYMS g 2 a b SCHEMA t TEXT")
+            .is_part_of(parse(&format!("i SCHEMA {fields}")), groups)
+    };
+    assert!(is_part("t TEXT", &[b"a", b"b"]) && is_part("t TEXT", &[b"a", b"b", b"c"]));
+    assert!(!is_part("t TEXT", &[b"a"]) && !is_part("t TAG", &[b"a", b"b"]));
+}
+
+#[test]
 fn synonyms_count_for_the_size_of_a_definition() {
     let plain = Definition::parse(slices(&split("i SCHEMA t TEXT"))).unwrap();
     let add = |to: &Definition, terms: &str| to.with_synonyms(slices(&split(&format!("i g {terms}"))));

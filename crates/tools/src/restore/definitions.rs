@@ -134,7 +134,9 @@ fn has_definition(client: &mut Client, is_index: bool, words: &[Vec<u8>]) -> boo
     match is_index {
         true => found.get(&words[1]).is_some_and(|index| {
             let arguments = std::iter::once(&words[1]).chain(&index.arguments).map(Vec::as_slice);
-            Catalog::stored_arguments(arguments).is_some_and(|stored| stored == words[1..])
+            let groups = index.synonyms.iter();
+            let groups = groups.map(|(group, terms)| (&group[..], terms.iter().map(Vec::as_slice).collect()));
+            Catalog::holds_stored(arguments, groups, &words[1..])
         }),
         false => found
             .get(&words[2])

@@ -132,9 +132,15 @@ impl Catalog {
         (words.len() >= 3 && matches!(&words[0][..], b"FT.CREATE" | b"FT.ALIASUPDATE")).then_some(words)
     }
 
-    /// Returns the arguments of FT.CREATE as files store them, or `None` if they define no index.
-    pub fn stored_arguments<'a>(arguments: impl Iterator<Item = &'a [u8]>) -> Option<Vec<Vec<u8>>> {
-        Definition::parse(arguments).ok().map(|definition| definition.arguments())
+    /// Returns whether an index with these arguments of FT.CREATE and these groups of synonyms has all that the `stored` arguments define.
+    pub fn holds_stored<'a>(
+        arguments: impl Iterator<Item = &'a [u8]>,
+        groups: impl Iterator<Item = (&'a [u8], Vec<&'a [u8]>)>,
+        stored: &[Vec<u8>],
+    ) -> bool {
+        let both =
+            Definition::parse(stored.iter().map(Vec::as_slice)).ok().zip(Definition::parse(arguments).ok());
+        both.is_some_and(|(stored, existing)| stored.is_part_of(existing, groups))
     }
 
     /// Returns the commands that remove what the `stored` commands of a file do not have.
