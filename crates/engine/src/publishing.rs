@@ -9,7 +9,7 @@
 //!
 //! 1. `redis.call` and `redis.pcall` are called on the spot, or are given a name by `local name = redis.call`. Such a name stands
 //!    nowhere else but in calls.
-//! 2. Each of these calls names its command by a literal, and that command does not publish.
+//! 2. Each of these calls names its command by a literal, and that command neither publishes nor counts subscribers.
 //! 3. Nothing else leads to the table `redis`.
 //!
 //! In doubt a script may publish, which costs its call a wait for the other cores and changes no result.
@@ -112,7 +112,8 @@ fn is_call_itself(tokens: &[Token<'_>]) -> bool {
 /// Returns whether the tokens behind a name of `redis.call` are the call of a command that does not publish.
 fn is_silent(behind: &[Token<'_>]) -> bool {
     let [Sign(b'('), Text(name), Sign(b',' | b')'), ..] = behind else { return false };
-    Table::standard().find_name(name).is_some_and(|(_, row)| !row.has(Trait::Publishes))
+    !name.eq_ignore_ascii_case(b"pubsub")
+        && Table::standard().find_name(name).is_some_and(|(_, row)| !row.has(Trait::Publishes))
 }
 
 #[cfg(test)]
@@ -138,6 +139,7 @@ mod tests {
             "redis.call('PUBLISH', 'a', 'b')",
             "server.pcall('spublish', 'a', 'b')",
             "redis.call(ARGV[1], 'a', 'b')",
+            "return redis.call('PUBSUB', 'NUMSUB', 'a')",
             "redis.call('s' .. 'publish', 'a', 'b')",
             "redis.call('get' and 'publish', 'a', 'b')",
             "redis.call('p\\117blish', 'a', 'b')",

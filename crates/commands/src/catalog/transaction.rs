@@ -69,7 +69,7 @@ impl Transaction {
         self.any = self.any.or(row.flags);
         self.lacking = self.lacking.or(Flags::ALL.without(row.flags));
         self.reaches |= row.reach.is_some();
-        self.publishes |= row.has(Trait::Publishes);
+        self.publishes |= row.has(Trait::Publishes) || row.has(Trait::NeedsSubscribers);
         self.selected = self.selected_by(row, args).or(self.selected);
         self.is_final |= match row.run {
             Run::Keys(_) => {

@@ -71,7 +71,7 @@ pub struct Transaction {
     pub(crate) databases: u16,
     /// The database of the last SELECT.
     pub(crate) selected: Option<u16>,
-    /// Whether a command may send messages to those who subscribe.
+    /// Whether a command may send messages to those who subscribe, or counts them.
     pub publishes: bool,
 }
 
