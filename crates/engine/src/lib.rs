@@ -579,10 +579,13 @@ impl Engine {
 
     fn log_removed(&mut self, gone: &ExpiredKey) {
         let removal = Removal::Expired.command(&self.config);
+        // An expiry is no write of a script. A replica that kept the key would apply later writes to it.
+        let was_muted = self.log.set_muted(false);
         self.log.append_in(self.log.change_of(&gone.key), gone.db, |bytes| {
             commands::write_command(bytes, &[removal, &gone.key]);
             1
         });
+        self.log.set_muted(was_muted);
     }
 
     /// Answers with an error, and counts it.

@@ -248,6 +248,7 @@ impl Engine {
     fn end_script(&mut self, reply: &mut Reply, session: &Session) -> bool {
         let mut running = self.scripts.running.take().expect("it has run");
         self.log.set_muted(false);
+        self.keyspace.hide_changes_from_tally(false);
         if !session.in_exec {
             self.log.end_transaction();
         }

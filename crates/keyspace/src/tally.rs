@@ -10,9 +10,11 @@
 //! 1. Keys that come from another core, or leave for one, are no change.
 //! 2. A core reports before keys leave it. So the tally never has a change of a key without the earlier ones.
 //! 3. A core reports between commands, and all databases at once. So a command that moves a key is in the tally whole or not at all.
+//! 4. While a script is suspended, its core reports the counts from before that script.
 //!
 //! Writes do nothing for the tally. It is up to date when each core has reported.
 
+use crate::database::Database;
 use crate::keyspace::Keyspace;
 use crate::table::Table;
 use crate::volatile::PartlyVolatile;
@@ -39,6 +41,12 @@ impl KeyCounts {
 
     fn of(table: &Table) -> KeyCounts {
         KeyCounts::new(table.keys as usize, table.volatile as usize, table.partly)
+    }
+
+    fn of_database(database: &Option<Box<Database>>) -> KeyCounts {
+        database
+            .as_ref()
+            .map_or_else(KeyCounts::default, |it| KeyCounts::new(it.keys, it.volatile, it.partly))
     }
 
     fn join(self, other: KeyCounts, join: fn(u64, u64) -> u64) -> KeyCounts {
@@ -74,6 +82,8 @@ pub(crate) struct Tally {
     node: NodeTally,
     /// By database: what the node's tally has for the slots that are here.
     reported: Vec<KeyCounts>,
+    /// By database: the counts of rule 4, or none.
+    before_script: Vec<KeyCounts>,
 }
 
 fn lock(node: &NodeTally, databases: usize) -> MutexGuard<'_, Vec<KeyCounts>> {
@@ -84,11 +94,25 @@ fn lock(node: &NodeTally, databases: usize) -> MutexGuard<'_, Vec<KeyCounts>> {
 
 impl Tally {
     pub fn new(node: &NodeTally, databases: u16) -> Tally {
-        Tally { node: Arc::clone(node), reported: vec![KeyCounts::default(); databases.into()] }
+        let reported = vec![KeyCounts::default(); databases.into()];
+        Tally { node: Arc::clone(node), reported, before_script: Vec::new() }
+    }
+
+    /// Adds to the node's tally how the counts of each database differ from the last report. Takes no lock if they do not.
+    fn report(&mut self, counts: impl Iterator<Item = KeyCounts>) {
+        let (mut sums, databases) = (None, self.reported.len());
+        for (db, now) in counts.enumerate() {
+            let before = std::mem::replace(&mut self.reported[db], now);
+            if now != before {
+                let sums = sums.get_or_insert_with(|| lock(&self.node, databases));
+                sums[db] = sums[db] + now - before;
+            }
+        }
     }
 
     /// Notes that these tables have come from another core, each with its database.
     pub fn handle_arrival(&mut self, tables: &[(u16, Table)]) {
+        self.before_script.clear();
         for (db, table) in tables {
             self.reported[usize::from(*db)] = self.reported[usize::from(*db)] + KeyCounts::of(table);
         }
@@ -105,8 +129,7 @@ impl Tally {
 impl Keyspace {
     /// Counts the keys of a database that are here.
     pub fn count_keys(&self, db: u16) -> KeyCounts {
-        let database = self.databases[usize::from(db)].as_ref();
-        database.map_or_else(KeyCounts::default, |it| KeyCounts::new(it.keys, it.volatile, it.partly))
+        KeyCounts::of_database(&self.databases[usize::from(db)])
     }
 
     /// Does the same for the slots that `is_counted` accepts.
@@ -127,21 +150,26 @@ impl Keyspace {
 
     /// Reports this core's changes, and returns the node's tally by database.
     pub fn count_keys_of_node(&mut self) -> Vec<KeyCounts> {
-        self.report_changes();
+        match self.tally.before_script.is_empty() {
+            true => self.report_changes(),
+            false => self.tally.report(self.tally.before_script.clone().into_iter()),
+        }
         lock(&self.tally.node, self.databases.len()).clone()
     }
 
-    /// Adds what has changed since the last report to the node's tally. Takes no lock if nothing has.
-    pub(crate) fn report_changes(&mut self) {
-        let mut sums = None;
-        for db in 0..self.databases.len() {
-            let now = self.count_keys(db as u16);
-            let before = std::mem::replace(&mut self.tally.reported[db], now);
-            if now != before {
-                let sums = sums.get_or_insert_with(|| lock(&self.tally.node, self.databases.len()));
-                sums[db] = sums[db] + now - before;
-            }
+    /// Keeps the changes from here on out of the tally (rule 4), or lets them count. They also count when keys come or leave.
+    #[inline]
+    pub fn hide_changes_from_tally(&mut self, hides: bool) {
+        self.tally.before_script.clear();
+        if hides {
+            self.tally.before_script.extend(self.databases.iter().map(KeyCounts::of_database));
         }
+    }
+
+    /// Adds what has changed since the last report to the node's tally.
+    pub(crate) fn report_changes(&mut self) {
+        self.tally.before_script.clear();
+        self.tally.report(self.databases.iter().map(KeyCounts::of_database));
     }
 
     /// Runs something that does nothing but take keys from another core, or give keys away.

@@ -178,9 +178,9 @@ impl CoreLog {
         self.transaction_bytes.shrink_to(KEPT_FOR_TRANSACTIONS);
     }
 
-    /// Leaves changes out of the log from here on, or no longer (`redis.set_repl`).
-    pub fn set_muted(&mut self, is_muted: bool) {
-        self.is_muted = is_muted;
+    /// Leaves changes out of the log from here on, or no longer (`redis.set_repl`). Returns whether it did before.
+    pub fn set_muted(&mut self, is_muted: bool) -> bool {
+        std::mem::replace(&mut self.is_muted, is_muted)
     }
 
     /// See [`CoreLog::begin_transaction`].

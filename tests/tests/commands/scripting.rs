@@ -373,6 +373,42 @@ fn set_repl_does_what_it_says_or_is_refused() {
 }
 
 #[test]
+fn a_key_that_a_script_finds_expired_leaves_the_replica_whatever_set_repl_says() {
+    let primary = Setup::subject(2).with("repl-diskless-sync-delay", "0").start();
+    let replica = Setup::subject(1).start();
+    let (mut writer, mut reader) = (client(&primary), client(&replica));
+    reader.call(&["REPLICAOF", "127.0.0.1", &primary.port().to_string()]).ok();
+    writer.call(&["DEBUG", "SET-ACTIVE-EXPIRE", "0"]).ok();
+    writer.call(&["SET", "first", "1"]).ok();
+    assert_eq!(writer.call(&["WAIT", "1", "0"]).integer(), 1);
+    writer.call(&["SET", "k", "5", "PX", "1"]).ok();
+    let script = "redis.set_repl(redis.REPL_NONE) return redis.call('EXISTS', KEYS[1])";
+    while writer.call(&["EVAL", script, "1", "k"]).integer() == 1 {}
+    assert_eq!(writer.call(&["INCR", "k"]).integer(), 1);
+    assert_eq!(writer.call(&["WAIT", "1", "0"]).integer(), 1);
+    assert_eq!(reader.call(&["GET", "k"]).text(), "1");
+}
+
+#[test]
+fn info_does_not_count_the_keys_of_half_a_script() {
+    const REBUILD: &str =
+        "redis.call('DEL', KEYS[1]) for i = 1, 300000 do end return redis.call('SET', KEYS[1], 1)";
+    const CALLS: usize = 50;
+    let server = Setup::subject(1).start();
+    let (mut writer, mut reader) = (client(&server), client(&server));
+    writer.call(&["SET", "k", "1"]).ok();
+    for _ in 0..CALLS {
+        writer.send(&["EVAL", REBUILD, "1", "k"]).expect("it is connected");
+        while !writer.has_reply() {
+            assert!(reader.call(&["INFO", "keyspace"]).text().contains("db0:keys=1,"));
+        }
+        writer.try_read().expect("it has come").ok();
+    }
+    let own = "redis.call('DEL', KEYS[1]) for i = 1, 2 do end return redis.call('INFO', 'keyspace')";
+    assert!(!writer.call(&["EVAL", own, "1", "k"]).text().contains("db0"), "a script sees its own changes");
+}
+
+#[test]
 fn wait_in_a_script_counts_who_has_the_earlier_writes_of_its_client() {
     let primary = Setup::subject(2).with("appendonly", "yes").with("repl-diskless-sync-delay", "0").start();
     let replica = Setup::subject(1).start();

@@ -156,6 +156,7 @@ impl Engine {
             None => scripting.begin_function(args.get(1), keys, values, session.protocol),
         }
         self.scripts.running = Some(running);
+        self.keyspace.hide_changes_from_tally(!is_confined);
         if !session.in_exec {
             self.log.begin_transaction();
         }

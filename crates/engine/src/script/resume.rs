@@ -170,6 +170,8 @@ impl Engine {
                         Ok(()) => Next::Reply,
                         Err(Stop::Refused(text)) => Next::Refused(text),
                         Err(Stop::Gathers) => {
+                            // The script's own INFO shows its changes.
+                            self.keyspace.hide_changes_from_tally(false);
                             let mut command = OwnedBatch::new();
                             command.push(args);
                             Next::Gathering(command, false)

@@ -104,6 +104,7 @@ impl Engine {
     fn roll_back(&mut self, undo: Option<Undo>, told: Told) {
         self.log.drop_transaction();
         self.log.set_muted(false);
+        self.keyspace.hide_changes_from_tally(false);
         self.scripts.leftovers.roll_back(&self.facts.node.scripts.leftovers);
         undo.into_iter().for_each(|undo| undo.undo(&mut self.keyspace, &self.settings.types));
         self.scripts.rollback.is_possible = false;
