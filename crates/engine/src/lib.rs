@@ -434,6 +434,8 @@ impl Engine {
         row: &Command,
         args: Args<'_>,
     ) -> Option<Box<Later>> {
+        // Other cores may write these keys before this core runs another command.
+        self.log_expired();
         match later {
             // A primary's stream and a transaction wait for no key.
             Later::Key(_) if session.stream.is_some() || session.in_exec => {
@@ -443,7 +445,6 @@ impl Engine {
             // XREADGROUP has made its consumer.
             Later::Key(_) if !self.effects.logged.is_empty() => self.log_effects(session.db, args),
             Later::Key(_) => {}
-            // Keys may have expired.
             Later::Room(_) => self.log_effects(session.db, args),
             Later::Steps(_) => self.note_any_shown(session, row),
         }

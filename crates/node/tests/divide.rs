@@ -81,6 +81,29 @@ fn the_removal_of_a_key_that_a_divided_read_finds_expired_is_logged_before_a_lat
         [format!("SET {key} new\r\n"), format!("MSET {elsewhere} 1 {other} 1\r\n")].map(String::into_bytes);
     node.send_bytes_together(1, &[(1, &writes[0]), (3, &writes[1])]);
     node.settle();
+    assert_removal_is_logged_first(node);
+}
+
+#[test]
+fn the_removal_of_a_key_that_a_blocked_command_finds_expired_is_logged_before_a_later_write() {
+    let (elsewhere, queue) = (key_of(0, "elsewhere"), key_of(1, "queue"));
+    for line in
+        [format!("BLPOP {elsewhere} {queue} 0\r\n"), format!("BLMOVE {queue} {elsewhere} LEFT LEFT 0\r\n")]
+    {
+        let mut node = Node::new(2);
+        node.ask(1, &["RPUSH", &queue, "old"]);
+        node.ask(1, &["PEXPIRE", &queue, "5"]);
+        node.cores.iter_mut().for_each(|core| core.want_log(true));
+        node.pass_ms(10);
+        node.receive(0, line.as_bytes());
+        node.settle();
+        node.ask(1, &["RPUSH", &queue, "new", "newer"]);
+        assert_removal_is_logged_first(node);
+    }
+}
+
+/// Checks that the merged log has a DEL before the value `new`.
+fn assert_removal_is_logged_first(mut node: Node) {
     node.log.sort_by_key(|sealed| sealed.number);
     let numbers = node.log.chunk_by(|one, next| one.number == next.number);
     let log = Vec::from_iter(numbers.flat_map(|parts| replication::join(parts).bytes));
