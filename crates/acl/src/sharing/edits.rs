@@ -12,9 +12,9 @@
 //! 5. An edit waits for the other nodes, which may have changed its user while this node was down. The record waits, too, so that
 //!    the next start finds the edit again.
 
-use super::entries::made_ms;
+use super::entries::{made_ms, USER};
 use crate::{Context, User, Users, DEFAULT};
-use ledger::{Entry, Lines, Record};
+use ledger::{Entry, Ledger, Lines, Record};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -22,6 +22,8 @@ use std::sync::Arc;
 const RULES: &str = "rules";
 /// The kind of the record's lists of passwords that a user's line has lost, or that the cluster has given it. The newest hash is the first.
 const FORMER: &str = "former";
+/// Such a list also has this word if the cluster has had the user turned on.
+const WAS_ON: &[u8] = b"on";
 /// The kinds of the record's lines that have the three parts of a shared user, each with the date of its last change.
 const PARTS: [&str; 3] = ["passwords", "state", "permissions"];
 /// How many such passwords of a user are remembered.
@@ -32,7 +34,7 @@ const MOST_FORMER: usize = 16;
 pub enum Conflict {
     /// The line is gone, and the cluster has the user. A file may just be missing.
     Removed,
-    /// The edit would bring back a password that the cluster has revoked. The file may be an old copy.
+    /// The edit would bring back a password that the cluster has revoked, or a user that it has turned off. The file may be an old copy.
     Revoked,
     /// There is no record, the file is newer than the last change, and the cluster takes a password that the line does not.
     Undated,
@@ -55,6 +57,8 @@ pub struct Edits {
     pending: BTreeMap<Arc<[u8]>, Edit>,
     /// When they were made, or `None` if there was no record.
     date: Option<u64>,
+    /// The digest of the ledger that [`Edits::forget_others`] has last seen.
+    ledger_digest: u128,
 }
 
 impl Edits {
@@ -67,7 +71,7 @@ impl Edits {
         context: Context<'_>,
     ) -> Edits {
         let (date, earlier) = (record.date_of_edits(RULES, changed_ms, now_ms), record.clone());
-        let mut edits = Edits { record, pending: BTreeMap::new(), date };
+        let mut edits = Edits { record, pending: BTreeMap::new(), date, ledger_digest: 0 };
         let context = Context { keeps_unknown_names: true, ..context };
         for name in edits.note_lines(configured, now_ms).into_iter().filter(|_| date.is_some()) {
             let rules = earlier.find(RULES, &name).and_then(Entry::words);
@@ -114,24 +118,36 @@ impl Edits {
         Ok(edit.is_ahead)
     }
 
-    /// Notes the passwords that `users` have just got from this entry, and which parts it has changed, if the user has a line.
+    /// Notes the passwords that `users` have just got from this entry. If the user has a line, notes which parts have changed, too.
     pub fn note_shared(&mut self, entry: &Entry, users: &Users) {
         let name = entry.name();
-        let Some((_, user)) = users.find(name).filter(|_| self.record.find(RULES, name).is_some()) else {
+        let Some((_, user)) = users.find(name) else {
             return PARTS.iter().for_each(|part| self.record.retain(part, |other| other != name));
         };
-        let hashes: Vec<Vec<u8>> = user.rules().into_iter().filter(|rule| rule.starts_with(b"#")).collect();
-        let blank = User::without_rights(Arc::clone(user.name()), false);
-        let state = blank.with_login_of(user).with_passwords_of(&blank);
-        let parts =
-            [blank.with_passwords_of(user), state, user.with_login_of(&blank)].map(|part| part.rules());
         let known = |kind| self.record.find(kind, name).and_then(Entry::words).unwrap_or_default();
-        let older = known(FORMER).iter().filter(|hash| !hashes.contains(hash)).take(MOST_FORMER);
-        let former = hashes.iter().chain(older).cloned().collect();
-        let lines = PARTS.into_iter().zip(parts).chain([(FORMER, former)]);
-        for (kind, words) in Vec::from_iter(lines.filter(|(kind, words)| known(kind) != &words[..])) {
+        let present = Vec::from_iter(user.rules().into_iter().filter(|rule| is_remembered(rule)));
+        let older = known(FORMER).iter().filter(|word| !present.contains(word)).take(MOST_FORMER);
+        let mut lines = vec![(FORMER, present.iter().chain(older).cloned().collect())];
+        if self.record.find(RULES, name).is_some() {
+            let blank = User::without_rights(Arc::clone(user.name()), false);
+            let state = blank.with_login_of(user).with_passwords_of(&blank);
+            let parts = [blank.with_passwords_of(user), state, user.with_login_of(&blank)];
+            lines.extend(PARTS.into_iter().zip(parts.map(|part| part.rules())));
+        }
+        lines.retain(|(kind, words)| known(kind) != &words[..]);
+        for (kind, words) in lines {
             self.record.add(kind, Lines::from([(name.to_vec(), words)]), made_ms(entry));
         }
+    }
+
+    /// Forgets the passwords of users that neither the lines nor the ledger remember. Both keep only so many deletions.
+    pub fn forget_others(&mut self, ledger: &Ledger) {
+        if std::mem::replace(&mut self.ledger_digest, ledger.digest()) == ledger.digest() {
+            return;
+        }
+        let earlier = self.record.clone();
+        let is_known = |name: &[u8]| earlier.find(RULES, name).is_some() || ledger.find(USER, name).is_some();
+        self.record.retain(FORMER, is_known);
     }
 
     /// A command on this node has shared these users as they are in force.
@@ -152,7 +168,7 @@ impl Edits {
         let names = self.record.replace(RULES, &lines, now_ms, now_ms);
         let hashes = |kind, name: &[u8]| {
             let words = earlier.find(kind, name).and_then(Entry::words).unwrap_or_default();
-            words.iter().filter(|word| word.starts_with(b"#"))
+            words.iter().filter(move |word| word.starts_with(b"#") || kind == FORMER)
         };
         let lost = names.iter().map(|name| {
             let is_kept = |hash| lines.get(name).is_some_and(|rules| rules.contains(hash));
@@ -160,8 +176,6 @@ impl Edits {
             (name.clone(), lost.chain(hashes(FORMER, name)).take(MOST_FORMER).cloned().collect())
         });
         self.record.add(FORMER, lost.collect(), now_ms);
-        // A record remembers only so many removed lines.
-        self.record.retain(FORMER, |name| earlier.find(RULES, name).is_some());
         names
     }
 }
@@ -218,11 +232,18 @@ impl Edit {
         let was_known = |hash: &String| {
             revoked.contains(hash) || former.iter().any(|rule| rule.ends_with(hash.as_bytes()))
         };
-        match missing_in_shared(&user).iter().any(was_known) {
+        let turns_on = user.is_on() && shared.is_some_and(|shared| !shared.is_on());
+        let turns_on_again = turns_on && former.iter().any(|word| word == WAS_ON);
+        match turns_on_again || missing_in_shared(&user).iter().any(was_known) {
             true => Err(Conflict::Revoked),
             false => Ok(Some(user)),
         }
     }
+}
+
+/// Returns whether a rule belongs into a list of the kind [`FORMER`].
+fn is_remembered(rule: &[u8]) -> bool {
+    rule.starts_with(b"#") || rule == WAS_ON
 }
 
 /// Returns the hashes of the passwords of a user that another one lacks.
@@ -234,7 +255,7 @@ fn lacking(user: &User, other: &User) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sharing::{apply, USER};
+    use crate::sharing::apply;
     use crate::tests::{context, user};
 
     const READ_MS: u64 = 1_800_000_000_000;
@@ -327,6 +348,20 @@ mod tests {
         check(&["app on >a", "app on >a >b"], ("app on >b", READ_MS), Ok("app on >b"));
         let changes = ["app on >b", "app on >c", "app on >c ~x"];
         assert_eq!(after_changes(&["app on >a", "app on >b"], &changes), Err(Conflict::Revoked));
+    }
+
+    /// The line was written while the node ran, at a time that the node cannot tell.
+    #[test]
+    fn no_line_that_repeats_an_earlier_command_undoes_a_later_one() {
+        for (earlier, revoked) in [("", ""), ("", "app on >b"), ("app off >a", "app off >a")] {
+            let (mut edits, mut in_force) = start(&[earlier, "app on >a"]);
+            let results =
+                [entry("app", "app on >a", READ_MS), entry("app", revoked, READ_MS + 1)].map(|entry| {
+                    apply([&entry], &mut in_force, context());
+                    edits.lay_over(&entry, &mut in_force)
+                });
+            assert_eq!(results, [Ok(false), Err(Conflict::Revoked)], "{revoked}");
+        }
     }
 
     #[test]

@@ -169,8 +169,9 @@ impl SharedUsers {
                  To delete it, start with its line once more, send ACL DELUSER {name}, and then remove the line. To keep it without a line, delete {record}."
             ),
             Conflict::Revoked => format!(
-                "The edited configuration has a password of the user '{name}' that the cluster has revoked (acl-cluster). Give it the \
-                 present password or a new one. Only ACL SETUSER brings the old one back."
+                "The edited configuration has a password of the user '{name}' that the cluster has revoked, or turns that user on \
+                 again (acl-cluster). Give the line the present password or a new one, and the present 'on' or 'off'. Only ACL SETUSER brings \
+                 back what was revoked."
             ),
             Conflict::Undated => format!(
                 "The cluster's user '{name}' takes a password that the configuration does not (acl-cluster), and without {record} it \
@@ -183,6 +184,7 @@ impl SharedUsers {
     /// Writes the ledger, and then the record: an edit that the record has is not found again.
     async fn save(&mut self, cx: &Ctx) -> io::Result<()> {
         self.driver.store(cx, self.sharing.ledger()).await?;
+        self.edits.forget_others(self.sharing.ledger());
         if let Some(record) = self.edits.record() {
             self.record_file.store(cx, record).await.unwrap_or_else(|why| self.driver.complain(why));
         }
