@@ -185,7 +185,7 @@ fn deleted_and_lost_slots_reach_a_replica(program: &Program) {
     );
     wait::until(AGREE, || (sizes(&primary) == "0 1 3 3").then_some(())).expect("the lost slot is deleted");
     wait_in_sync(&mut primary.client(), &mut replica.client());
-    // A replica hides keys in the slots of other shards, but not from INFO.
+    assert_eq!(info(&mut replica.client(), "memory", "hidden_keys"), "0");
     assert!(info(&mut replica.client(), "keyspace", "db3").starts_with("keys=3,"));
     assert!(differences(&mut primary.client(), &mut replica.client()).is_empty());
 

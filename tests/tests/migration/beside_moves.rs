@@ -3,7 +3,7 @@
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{self, add_replica, agree, await_synchronization, join_halves, my_id, AGREE};
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::count;
+use ringslot_tests::replicas::{count, stored_keys};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::values::args;
@@ -54,7 +54,7 @@ fn open_import(source: &Server, target: &Server) -> Client {
     for command in ["CLUSTER SYNCSLOTS ACK", "SET {b}early 1"] {
         link.send(&args(command)).expect("it is sent");
     }
-    let has_key = || call(target, "INFO keyspace").text().contains("keys=1").then_some(());
+    let has_key = || (stored_keys(&mut target.client()) == 1).then_some(());
     wait::until(PATIENCE, has_key).expect("the key comes");
     link
 }
@@ -107,7 +107,7 @@ fn a_backup_before_the_source_has_deleted_restores_the_values_of_the_owner() {
     await_state(&source, "success");
     call(&target, "SET {b}key 2").ok();
     assert_eq!(call(&restored(&source), "GET {b}key").text(), "2");
-    assert!(call(&source, "INFO keyspace").text().contains("keys=1"));
+    assert_eq!(stored_keys(&mut source.client()), 1);
     process::thaw(replica.pid());
 }
 
@@ -123,7 +123,7 @@ fn a_target_that_steps_down_during_an_import_needs_no_full_synchronisation() {
     wait::until(PATIENCE, || link.send(&args("INCR {b}early")).err()).expect("the import ends");
     await_synchronization(&target);
     assert_eq!(count(&mut replica.client(), "stats", "sync_full"), 0);
-    let is_empty = |server| !call(server, "INFO keyspace").text().contains("keys=");
+    let is_empty = |server: &Server| stored_keys(&mut server.client()) == 0;
     wait::until(PATIENCE, || (is_empty(&target) && is_empty(&replica)).then_some(())).expect("the key goes");
 }
 

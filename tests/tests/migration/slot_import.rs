@@ -3,6 +3,7 @@
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{add_replica, await_synchronization, join_halves, moved_to, my_id};
 use ringslot_tests::program::Program;
+use ringslot_tests::replicas::stored_keys;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::values::args;
@@ -51,7 +52,7 @@ fn begin(source: &Server, target: &Server, digit: usize) -> Client {
     )));
     assert_eq!(text(&reply), "OK");
     send(&mut link, "CLUSTER SYNCSLOTS ACK, SET {b}old 1, PEXPIREAT {b}old 5, INCR {b}old, RPUSH {b}list 1");
-    await_text(target, "INFO keyspace", "keys=2");
+    await_text(target, "INFO memory", "hidden_keys:2\r");
     link
 }
 
@@ -90,7 +91,7 @@ fn the_keys_of_an_import_are_hidden_and_go_when_it_fails() {
             let newest = jobs.split("cow_size").next().unwrap_or_default();
             newest.contains(message).then_some(()).ok_or(jobs.clone())
         });
-        assert!(!text(&call(&target, "INFO keyspace")).contains("keys="), "{commands}");
+        assert_eq!(stored_keys(&mut target.client()), 0, "{commands}");
     }
 }
 
@@ -99,7 +100,7 @@ fn the_keys_of_an_import_are_saved_if_the_source_may_be_lost() {
     let (source, target) = source_and_target();
     let files_after = |message: &str| {
         await_text(&target, "CLUSTER GETSLOTMIGRATIONS", message);
-        assert!(!text(&call(&target, "INFO keyspace")).contains("keys="), "{message}");
+        assert_eq!(stored_keys(&mut target.client()), 0, "{message}");
         let paths =
             fs::read_dir(target.dir()).expect("it is there").map(|entry| entry.expect("an entry").path());
         let files = paths.filter(|path| path.to_string_lossy().contains("stray-keys-"));
@@ -169,5 +170,5 @@ fn replica_comes_during_an_import(theirs: &Program) {
     await_text(&replica, "DBSIZE", "0");
     drop(link);
     await_text(&replica, "CLUSTER GETSLOTMIGRATIONS", "Connection lost to source");
-    assert!(!text(&call(&replica, "INFO keyspace")).contains("keys="));
+    assert_eq!(stored_keys(&mut replica.client()), 0);
 }
