@@ -50,10 +50,12 @@ async function namesStayText() {
   await nodes[0].config("SET", "slowlog-log-slower-than", -1);
   const use = setInterval(() => [...KEYS.keys()].forEach((key) => nodes[0].strlen(key)), 100);
   await open("Keys");
-  for (const list of ["Hot keys", "Big keys", "Slow commands"]) {
+  for (const list of ["Hot keys", "Big keys"]) {
     for (const text of KEYS.values()) await sees(`[data-key="${list}"] code`, text);
   }
   clearInterval(use);
+  await sees('[data-key="Slow commands"]', "Log in to see the arguments");
+  checkEqual(await page.locator('[data-key="Slow commands"] code', { hasText: "{b}" }).count(), 0, "arguments without a login");
   checkEqual(await page.locator("main img, main script").count(), 0, "elements from names of keys");
   await open("Clients");
   await sees("main code", CLIENT);
@@ -91,6 +93,13 @@ async function valuesStayText() {
   await choose("{b}series");
   await sees('.value figure[aria-label="Values from -1.5 to 7"]', "-1.5");
   checkEqual((await page.locator(".value path.note").getAttribute("d")).split(" ").length, 3, "the points of the plot");
+}
+
+/** The user has logged in by now. */
+async function argumentsStayText() {
+  await open("Keys");
+  for (const text of KEYS.values()) await sees('[data-key="Slow commands"] code', text);
+  checkEqual(await page.locator("main img, main script").count(), 0, "elements from arguments");
 }
 
 async function reshardingIsShown() {
@@ -142,6 +151,7 @@ await sees("#verdict", "Healthy");
 await sees(".facts", "6 of 6");
 await namesStayText();
 await valuesStayText();
+await argumentsStayText();
 await reshardingIsShown();
 await failoverIsShown();
 await open("Nodes");

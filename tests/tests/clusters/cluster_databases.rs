@@ -8,7 +8,7 @@ use ringslot_tests::nodes::{
 use ringslot_tests::pair::Pair;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
-use ringslot_tests::replicas::{differences, info, wait_in_sync};
+use ringslot_tests::replicas::{differences, info, stored_keys, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;
 use ringslot_tests::server::{Server, Setup, TempDir};
@@ -185,8 +185,7 @@ fn deleted_and_lost_slots_reach_a_replica(program: &Program) {
     );
     wait::until(AGREE, || (sizes(&primary) == "0 1 3 3").then_some(())).expect("the lost slot is deleted");
     wait_in_sync(&mut primary.client(), &mut replica.client());
-    assert_eq!(info(&mut replica.client(), "memory", "hidden_keys"), "0");
-    assert!(info(&mut replica.client(), "keyspace", "db3").starts_with("keys=3,"));
+    assert_eq!(stored_keys(&mut replica.client()), 7);
     assert!(differences(&mut primary.client(), &mut replica.client()).is_empty());
 
     assert_eq!(say(&replica, "CLUSTER REPLICATE NO ONE"), "OK");

@@ -52,7 +52,7 @@ fn a_browser_shows_a_resharding_a_failover_and_an_outage_and_data_stays_text() {
     cluster.wait_for(&format!("The console is at {address}"), 1);
     let mut script = ioredis("console.mjs");
     script.env("CONSOLE", address).env("CHROMIUM", installed("chromium"));
-    run_checks(55, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
+    run_checks(59, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
 }
 
 #[test]
