@@ -5,7 +5,7 @@
 //!
 //! A record has the text of a ledger of settings, and no other node gets it.
 
-use crate::{Book, Damaged, Entry, Ledger};
+use crate::{key, Book, Damaged, Entry, Ledger};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -55,9 +55,14 @@ impl Record {
 
     /// Adds lines of a kind, or replaces those of the same names. An empty one is left out.
     pub fn add(&mut self, kind: &str, lines: Lines, date: u64) {
-        let lines = lines.into_iter().filter(|(_, words)| !words.is_empty());
-        self.0
-            .put(&lines.map(|(name, words)| Entry::new(kind, date, &name, Some(words))).collect::<Vec<_>>());
+        for (name, words) in lines.into_iter().filter(|(_, words)| !words.is_empty()) {
+            self.0.replace(&Entry::new(kind, date, &name, Some(words)));
+        }
+    }
+
+    /// Forgets a line.
+    pub fn forget(&mut self, kind: &str, name: &[u8]) {
+        self.0.digest ^= self.0.entries.remove(&key(kind, name)).map_or(0, |entry| entry.hash);
     }
 
     /// Forgets the lines of a kind whose names are not to be kept.

@@ -122,7 +122,7 @@ impl Edits {
     pub fn note_shared(&mut self, entry: &Entry, users: &Users) {
         let name = entry.name();
         let Some((_, user)) = users.find(name) else {
-            return PARTS.iter().for_each(|part| self.record.retain(part, |other| other != name));
+            return PARTS.iter().for_each(|part| self.record.forget(part, name));
         };
         let known = |kind| self.record.find(kind, name).and_then(Entry::words).unwrap_or_default();
         let present = Vec::from_iter(user.rules().into_iter().filter(|rule| is_remembered(rule)));
