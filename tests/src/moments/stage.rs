@@ -31,7 +31,7 @@ pub struct Info(HashMap<String, String>);
 impl Info {
     /// Asks a node for the sections that tell of jobs and roles.
     pub fn of(port: u16) -> Info {
-        let reply = ask(port, &[vec!["INFO", "persistence", "replication", "stats", "keyspace"]]);
+        let reply = ask(port, &[vec!["INFO", "persistence", "replication", "stats", "keyspace", "memory"]]);
         let text = reply.unwrap_or_else(|why| panic!("INFO at port {port}: {why}"))[0].text();
         let fields = text.lines().filter_map(|line| line.split_once(':'));
         Info(fields.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
@@ -55,7 +55,7 @@ impl Info {
     /// Returns how many keys the node has, shown or not.
     pub fn keys(&self) -> f64 {
         let keys = |db: usize| self.text(&format!("db{db}")).split([',', '=']).nth(1)?.parse::<f64>().ok();
-        (0..DATABASES).filter_map(keys).sum()
+        (0..DATABASES).filter_map(keys).sum::<f64>() + self.number("hidden_keys")
     }
 
     /// Returns the port of the node's primary, if it has one.
