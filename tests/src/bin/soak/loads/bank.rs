@@ -1,4 +1,4 @@
-//! Books of accounts, between which money is transferred by transactions and by scripts.
+//! Books of accounts, between which money is transferred by transactions, scripts and a function.
 //!
 //! Each transfer also counts itself, and follows from its number. So the count of a book tells what each balance has to
 //! be, and a transfer that is lost, repeated or applied in part shows. Outside of a cluster, the keys of a book are on
@@ -25,6 +25,13 @@ const DECLARED: &str = "redis.call('DECRBY', KEYS[2], ARGV[1]) redis.call('INCRB
                         return redis.call('INCR', KEYS[1])";
 const UNDECLARED: &str = "redis.call('DECRBY', ARGV[2], ARGV[1]) redis.call('INCRBY', ARGV[3], ARGV[1]) \
                           return redis.call('INCR', KEYS[1])";
+/// Its variable shows a call that was rolled back, or that ran beside another one.
+const LIBRARY: &str = "#!lua name=bank\nlocal begun, ended = 0, 0 \
+                       redis.register_function('transfer', function(keys, args) \
+                           if begun ~= ended then return 'an earlier call has not ended' end \
+                           redis.call('DECRBY', keys[2], args[1]) begun = begun + 1 \
+                           redis.call('INCRBY', args[2], args[1]) ended = ended + 1 \
+                           return redis.call('INCR', keys[1]) end)";
 
 struct Book {
     /// The key of the count, and those of the accounts.
@@ -111,9 +118,10 @@ impl Book {
         let (from, to, amount) = self.transfer(number);
         let (count, from, to, amount) =
             (&self.keys[0], &self.keys[1 + from], &self.keys[1 + to], &amount.to_string());
-        let commands = match number % 4 {
+        let commands = match number % 5 {
             0 => vec![command(&["EVAL", DECLARED, "3", count, from, to, amount])],
             1 => vec![command(&["EVAL", UNDECLARED, "1", count, amount, from, to])],
+            2 => vec![command(&["FCALL", "transfer", "2", count, from, amount, to])],
             _ => [
                 &["MULTI"][..],
                 &["DECRBY", from, amount],
@@ -148,6 +156,9 @@ impl Book {
 
 /// Opens the accounts. Half of them get a TTL of a week, so that a wrong eviction can hit them.
 pub fn open(soak: &Soak) -> Outcome {
+    for shard in soak.fleet.shards()? {
+        shard.primary.call(&["FUNCTION", "LOAD", "REPLACE", LIBRARY])?;
+    }
     let keys = books(soak).into_iter().flat_map(|book| book.keys).enumerate();
     let set = |(index, key): (usize, String)| match index % 2 {
         0 => Request::of(command(&["SET", &key, "0"])),
