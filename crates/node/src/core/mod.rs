@@ -492,7 +492,10 @@ impl Core {
         self.publish();
         self.relocation.show(self.connections.len());
         self.pass_on_requests();
-        debug_assert!(!self.engine.keyspace.has_expired(), "the removal of an expired key is logged in its turn");
+        debug_assert!(
+            !self.engine.keyspace.has_expired(),
+            "the removal of an expired key is logged in its turn"
+        );
         self.highest = self.engine.log.seal(number);
         if self.facts().is_at_rest && self.needs_ticks() {
             self.outdate_counters();
