@@ -17,10 +17,12 @@
 use crate::confined::tokens::split;
 use crate::confined::tokens::Token::{self, Sign, Text, Word};
 use commands::facts::NodeFacts;
+use commands::functions::Library;
 use commands::table::{Flags, ScriptCall, Trait};
 use commands::{script_name, Command, Run, Table};
 use resp::Args;
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 /// Bytes of the longest text that is looked at, and of all that a core remembers.
 const MOST_BYTES: usize = 1 << 20;
@@ -34,7 +36,9 @@ pub struct PublishingScripts {
     verdicts: [HashMap<Box<[u8]>, bool>; 3],
     bytes: usize,
     /// The version of the libraries for which the verdicts hold.
-    libraries: u64,
+    version: u64,
+    /// The code and the verdict of each library that was called, by its name. They outlast changes of other libraries.
+    libraries: HashMap<Arc<str>, (Arc<[u8]>, bool)>,
 }
 
 impl PublishingScripts {
@@ -48,38 +52,59 @@ impl PublishingScripts {
             ScriptCall::Function => 2,
             _ => return false,
         };
-        let (name, libraries) = (args.get(1), node.functions.version());
-        if self.libraries != libraries || self.bytes > MOST_BYTES {
-            *self = PublishingScripts { libraries, ..PublishingScripts::default() };
+        let name = args.get(1);
+        if self.version != node.functions.version() || self.bytes > MOST_BYTES {
+            let (libraries, version) = node.functions.all();
+            self.forget(&libraries, version);
         }
         if let Some(&verdict) = self.verdicts[kind].get(name) {
             return verdict;
         }
         // A script that is unknown may be loaded by the command in front of its call.
-        let Some(verdict) = judge(call, name, node) else { return true };
+        let Some(verdict) = self.judge(call, name, node) else { return true };
         self.bytes += name.len() + VERDICT_BYTES;
         self.verdicts[kind].insert(name.into(), verdict);
         verdict
     }
-}
 
-/// Returns whether the script of a call may publish, or `None` if it is unknown or too long.
-fn judge(call: ScriptCall, name: &[u8], node: &NodeFacts) -> Option<bool> {
-    let of_text = |text: &[u8]| text.len() > MOST_BYTES || may_publish(text);
-    match call {
-        ScriptCall::Sha => Some(of_text(&node.scripts.get(&script_name(name)?)?)),
-        ScriptCall::Function => {
-            let (libraries, _) = node.functions.all();
-            let is_called = |(function, _): &(String, Flags)| function.as_bytes().eq_ignore_ascii_case(name);
-            Some(of_text(&libraries.iter().find(|library| library.declared.iter().any(is_called))?.code))
+    /// Forgets all verdicts but those of these libraries.
+    fn forget(&mut self, present: &[Library], version: u64) {
+        let mut libraries = std::mem::take(&mut self.libraries);
+        let kept = present.iter().filter_map(|library| libraries.remove_entry(&library.name));
+        *self = PublishingScripts { version, libraries: kept.collect(), ..PublishingScripts::default() };
+    }
+
+    /// Returns whether the script of a call may publish, or `None` if it is unknown or too long.
+    fn judge(&mut self, call: ScriptCall, name: &[u8], node: &NodeFacts) -> Option<bool> {
+        match call {
+            ScriptCall::Sha => Some(may_publish(&node.scripts.get(&script_name(name)?)?)),
+            ScriptCall::Function => {
+                let (libraries, _) = node.functions.all();
+                let library = libraries.iter().find(|library| library.declared_by(name).is_some())?;
+                Some(self.judge_library(library, may_publish))
+            }
+            _ => (name.len() <= MOST_BYTES).then(|| may_publish(name)),
         }
-        _ => (name.len() <= MOST_BYTES).then(|| may_publish(name)),
+    }
+
+    /// Reads the code of a library once, however many functions it has.
+    fn judge_library(&mut self, library: &Library, read: impl FnOnce(&[u8]) -> bool) -> bool {
+        match self.libraries.get(&library.name) {
+            Some((code, verdict)) if Arc::ptr_eq(code, &library.code) => *verdict,
+            _ => {
+                let verdict = read(&library.code);
+                self.libraries.insert(Arc::clone(&library.name), (Arc::clone(&library.code), verdict));
+                verdict
+            }
+        }
     }
 }
 
 /// Returns whether the script or library with this text may publish.
 fn may_publish(text: &[u8]) -> bool {
-    let Some(tokens) = split(text) else { return true };
+    let Some(tokens) = Some(text).filter(|text| text.len() <= MOST_BYTES).and_then(split) else {
+        return true;
+    };
     let (mut aliases, mut at) = (HashSet::new(), 0);
     while at < tokens.len() {
         at += match &tokens[at..] {
@@ -119,6 +144,22 @@ fn is_silent(behind: &[Token<'_>]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_library_is_read_once_until_it_is_replaced() {
+        let library = |name: &str| Library {
+            name: name.into(),
+            code: b"1"[..].into(),
+            functions: 0,
+            declared: [].into(),
+        };
+        let (mut scripts, both) = (PublishingScripts::default(), [library("a"), library("b")]);
+        assert!(both.iter().all(|library| scripts.judge_library(library, |_| true)));
+        scripts.forget(&both[..1], 1);
+        assert!(scripts.judge_library(&both[0], |_| unreachable!("it is known")));
+        assert!(!scripts.judge_library(&library("a"), |_| false));
+        assert_eq!(scripts.libraries.len(), 1);
+    }
 
     #[test]
     fn a_script_that_names_its_commands_does_not_publish() {

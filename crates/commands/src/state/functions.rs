@@ -27,6 +27,14 @@ pub struct Library {
     pub declared: Arc<[(String, Flags)]>,
 }
 
+impl Library {
+    /// Returns what the function with this name declares, if this library has it.
+    pub fn declared_by(&self, name: &[u8]) -> Option<Flags> {
+        let mut functions = self.declared.iter();
+        functions.find(|(other, _)| other.as_bytes().eq_ignore_ascii_case(name)).map(|(_, flags)| *flags)
+    }
+}
+
 /// The libraries of a node, sorted by name.
 pub type Libraries = Arc<[Library]>;
 
@@ -91,9 +99,7 @@ impl Functions {
 
     /// Returns what the function with this name declares, if there is such a function.
     pub fn declared_by(&self, name: &[u8]) -> Option<Flags> {
-        let (libraries, _) = self.all();
-        let mut functions = libraries.iter().flat_map(|library| library.declared.iter());
-        functions.find(|(other, _)| other.as_bytes().eq_ignore_ascii_case(name)).map(|(_, flags)| *flags)
+        self.all().0.iter().find_map(|library| library.declared_by(name))
     }
 
     /// Changes with every change of the libraries.
