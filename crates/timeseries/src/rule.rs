@@ -12,6 +12,7 @@
 //! 4. A change that rule 2 cannot follow has its buckets computed anew, from the expired figures and the stored samples. The series has
 //!    the figures of these in a tree. With `twa`, the buckets of the nearest numbers on both sides are computed, too.
 //! 5. A change at or before an expired sample cannot be computed, nor can a bucket that begins before [`Rule::whole_from`].
+//!    With `twa`, that includes a correction of the first number behind such a bucket.
 //! 6. A deletion takes no value away from a bucket whose samples stay. If such a bucket is open again, each change is written at once.
 
 use crate::aggregate::{Aggregator, Buckets, Frame, Summary};
@@ -129,9 +130,19 @@ impl Rule {
 
     /// Returns whether the bucket of a sample can be computed (rule 5).
     #[inline]
-    pub(crate) fn can_take(&self, arrival: Arrival) -> bool {
+    pub(crate) fn can_take(&self, samples: &mut Samples, arrival: Arrival) -> bool {
         let time = arrival.sample.time;
-        time >= self.expired.until && (time >= self.whole_from || self.counts_at_once(arrival))
+        let is_late = || arrival.last.is_some_and(|last| time <= last.time);
+        time >= self.expired.until
+            && (self.whole_from == 0
+                || self.counts_at_once(arrival)
+                || if is_late() { self.can_revise(samples, time) } else { time >= self.whole_from })
+    }
+
+    /// Returns whether all buckets can be computed that a correction from this time on changes (rule 5).
+    pub(crate) fn can_revise(&self, samples: &mut Samples, from: u64) -> bool {
+        from >= self.known_from()
+            && self.number_before(samples, from).is_none_or(|before| before.time >= self.whole_from)
     }
 
     /// Follows a sample that `samples` has got. A bucket that cannot be computed stays as it is.

@@ -294,7 +294,8 @@ impl Series {
             Some(last) if sample.time <= last.time => (self.late_arrival(last, sample, policy)?, Added::Late),
             _ => (Arrival { sample, last, is_new: true }, Added::Last),
         };
-        if !self.rules().iter().all(|rule| rule.can_take(arrival)) && if_lost == IfLost::Refuse {
+        let can_take = rules_of(&mut self.links).all(|(_, rule)| rule.can_take(&mut self.samples, arrival));
+        if !can_take && if_lost == IfLost::Refuse {
             return Err(Refused::BucketLost);
         }
         if added == Added::Late {
@@ -325,7 +326,8 @@ impl Series {
         if self.rules().iter().any(|rule| rule.buckets.of(from).start < oldest) {
             return Err(Refused::BucketTooOld);
         }
-        if self.rules().iter().any(|rule| from < rule.known_from()) && if_lost == IfLost::Refuse {
+        let can_revise = rules_of(&mut self.links).all(|(_, rule)| rule.can_revise(&mut self.samples, from));
+        if !can_revise && if_lost == IfLost::Refuse {
             return Err(Refused::BucketLost);
         }
         let ends = self.between(from, to, false).next().zip(self.between(from, to, true).next());

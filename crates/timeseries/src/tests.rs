@@ -52,6 +52,17 @@ fn a_rule_that_is_made_again_refuses_a_closed_bucket_that_has_lost_samples() {
 }
 
 #[test]
+fn twa_refuses_to_correct_the_first_number_behind_a_bucket_that_has_lost_samples() {
+    let mut series = filled(Aggregator::Twa, (4096, 3_600_000), 87_000, |_| 1.0);
+    series.set_links(None, Vec::new());
+    series.add_rule(Rule::new(b"d", Aggregator::Twa, Buckets { duration: DAY, align: 0 }));
+    let refused = Err(crate::Refused::BucketLost);
+    assert_eq!(series.delete(DAY, DAY, &mut Vec::new()).map(drop), refused);
+    let mut late = |time| series.add(Sample { time, value: 2.0 }, Policy::Last, &mut Vec::new()).map(drop);
+    assert_eq!([DAY, DAY + 1, 2 * DAY].map(&mut late), [refused, Ok(()), Ok(())]);
+}
+
+#[test]
 fn late_changes_take_no_more_work_in_a_fuller_bucket() {
     type Values = fn(u64) -> f64;
     type Change = fn(&mut Series, u64, u64);

@@ -87,6 +87,16 @@ impl Compaction {
         })
     }
 
+    /// Returns a time in the first bucket that a change from this time on may reach.
+    fn earliest_changed(&self, from: u64) -> u64 {
+        let before = || self.all.range(..from).rfind(is_number).map_or(0, |(time, _)| *time);
+        if self.aggregator == Aggregator::Twa {
+            before()
+        } else {
+            from
+        }
+    }
+
     /// Returns whether a bucket may have this value. One that was there before the rule counts all its samples, or the later ones.
     fn allows(&self, start: u64, value: Option<f64>) -> bool {
         let of_fresh = || {
@@ -205,7 +215,7 @@ impl Life {
                 if_lost == IfLost::Refuse
                     && (is_lost
                         || self.has_lost_notes
-                        || self.compactions.iter().any(|it| from < it.stale_until))
+                        || self.compactions.iter().any(|it| it.earliest_changed(from) < it.stale_until))
             );
             return None;
         }
