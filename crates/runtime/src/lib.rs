@@ -10,7 +10,7 @@
 //!     thread     pinning, limits, signals, what the process uses
 //!     clock      the time, for those who pass it on as an argument
 //!     simulated  hosts that are not there, for the control plane to run on
-//!     memory     the process's allocator, and the size of its pages
+//!     memory     the allocator of the process, and the size of its pages
 //!     memory_limit  the memory of the machine, and the limit of a container
 //!     doctor     what this machine lacks, and the line that mends it
 //!
