@@ -312,3 +312,28 @@ fn a_read_waits_for_enough_samples_or_for_its_timeout() {
     call(&mut writer, "DEL k");
     assert_eq!(flat(&reader.try_read().expect("a reply")), "[]");
 }
+
+#[test]
+fn latest_has_every_open_bucket_while_cores_park_and_wake() {
+    const RULES: usize = 200;
+    let server = Setup::subject(8).start();
+    let (mut client, mut operator) = (server.client(), server.client());
+    for rule in 0..RULES {
+        call(&mut client, &format!("TS.CREATE s{rule}")).ok();
+        call(&mut client, &format!("TS.CREATE d{rule} LABELS kind sum")).ok();
+        call(&mut client, &format!("TS.CREATERULE s{rule} d{rule} AGGREGATION count 2")).ok();
+        call(&mut client, &format!("TS.ADD s{rule} 0 1"));
+    }
+    std::thread::scope(|threads| {
+        let changes = threads.spawn(|| {
+            for cores in (0..150).map(|round| 1 + round * 5 % 8) {
+                call(&mut operator, &format!("DEBUG ACTIVE-CORES {cores}")).ok();
+                std::thread::sleep(Duration::from_millis(15));
+            }
+        });
+        while !changes.is_finished() {
+            let found = call(&mut client, "TS.MGET LATEST FILTER kind=sum");
+            assert_eq!(found.items().iter().filter(|row| flat(&row.items()[2]) == "[0 1]").count(), RULES);
+        }
+    });
+}

@@ -7,8 +7,8 @@
 //! 1. A job *reduces*: it joins the rows of each group of GROUPBY, and tells each name or value of TS.QUERYLABELS once. Another node
 //!    does so only if it is asked to.
 //! 2. Only the client's node knows the user. So other nodes name the key of each series, unless that user may read all.
-//! 3. LATEST needs the source of each compaction. If a job does not have one, a round asks the cores for those open buckets, and the
-//!    first round is done again with them.
+//! 3. LATEST needs the source of each compaction. If a job does not have one, a round asks the cores for the open buckets of all
+//!    rules between two slices, and the first round is done again with them. Slices may move meanwhile.
 
 mod answer;
 mod finds;

@@ -78,10 +78,10 @@ impl Answer {
 
     /// Takes the results of a round. Returns whether another round is needed.
     pub fn handle_round(&mut self, mut finds: Vec<Finds>) -> bool {
-        let lacks = self.is_alone && finds.iter().any(|finds| !finds.lacking.is_empty());
+        let lacks = self.is_alone && finds.iter().any(|finds| finds.lacks_source);
         self.round = Arc::new(match *self.round {
             Round::First if lacks => {
-                Round::Open(finds.iter_mut().flat_map(|finds| finds.lacking.drain(..)).collect())
+                Round::Open(finds.iter_mut().flat_map(|finds| finds.apart.drain(..)).collect())
             }
             Round::Open(_) => Round::Again(finds.into_iter().flat_map(|finds| finds.open).collect()),
             _ => {

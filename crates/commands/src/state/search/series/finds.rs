@@ -41,8 +41,9 @@ pub struct Finds {
     pub(super) found: Vec<Found>,
     /// The rows of GROUPBY that are not with their series.
     pub(super) groups: Groups,
-    /// The rules whose sources the job does not have.
-    pub(super) lacking: Vec<Link>,
+    /// The rules whose keys are in two slices, and whether the job has lacked one of their sources.
+    pub(super) apart: Vec<Link>,
+    pub(super) lacks_source: bool,
     /// The open buckets that were asked for, by their destinations.
     pub(super) open: Vec<(Vec<u8>, Sample)>,
     /// The memory of the series and the rules.

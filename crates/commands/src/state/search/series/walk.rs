@@ -151,7 +151,7 @@ impl Walk {
         let latest = series
             .source()
             .filter(|_| selection.wants_latest)
-            .and_then(|source| self.latest(source, key, step));
+            .and_then(|source| self.latest(source, (slot, key), step));
         let mut rows = match &selection.wanted {
             Wanted::Names | Wanted::Values(_) if labels.is_empty() => return Ok(cost),
             Wanted::Groups { .. } if labels.is_empty() => Rows::default(),
@@ -187,17 +187,23 @@ impl Walk {
         is_new
     }
 
-    /// Returns the open bucket of a compaction. Notes the rule if its source is on another core.
-    fn latest(&mut self, source: &[u8], destination: &[u8], step: &Step<'_>) -> Option<Sample> {
+    /// Returns the open bucket of a compaction. Notes the rule if its source is in another slice, which may be elsewhere next time.
+    fn latest(
+        &mut self,
+        source: &[u8],
+        (slot, destination): (Slot, &[u8]),
+        step: &Step<'_>,
+    ) -> Option<Sample> {
+        let (of_source, cores) = (slot::slot_of(source), step.keyspace.setup().cores);
+        if matches!(*self.round, Round::First) && home_of(of_source, cores) != home_of(slot, cores) {
+            self.finds.apart.push(Link { source: source.to_vec(), destination: destination.to_vec() });
+            self.finds.bytes += size_of::<Link>() + source.len() + destination.len();
+            self.finds.lacks_source |= !step.keyspace.holds(of_source);
+        }
         match (find(step, self.selection.db, source), &*self.round) {
             (Some(source), _) => source.latest_for(destination),
             (None, Round::Again(open)) => open.get(destination).copied(),
-            (None, _) if step.keyspace.holds(slot::slot_of(source)) => None,
-            (None, _) => {
-                self.finds.lacking.push(Link { source: source.to_vec(), destination: destination.to_vec() });
-                self.finds.bytes += size_of::<Link>() + source.len() + destination.len();
-                None
-            }
+            (None, _) => None,
         }
     }
 }
