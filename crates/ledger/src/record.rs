@@ -2,6 +2,8 @@
 //!
 //! 1. A line that was added, changed or removed gets the date of the edit as its stamp. Other lines keep theirs.
 //! 2. Of a kind that the record has never had, as on a new node, nothing counts as edited.
+//! 3. That date is the last change of any line. So an edit to a value that the cluster has had since the last reading may be older
+//!    than the command that has replaced this value. The record has digests of such values.
 //!
 //! A record has the text of a ledger of settings, and no other node gets it.
 
@@ -11,6 +13,10 @@ use std::sync::Arc;
 
 /// The kind of the entry that tells when the lines of a kind were last found to differ. Its name is that kind.
 const READ: &str = "read";
+/// The kind of the entries of rule 3. Each word is `part:digest`, and the first one of a part is its present value.
+const HELD: &str = "held";
+/// With so many values of one part, any value counts as held.
+const MOST_HELD: usize = 64;
 
 /// The words of each line, by the name of its user or directive.
 pub type Lines = BTreeMap<Vec<u8>, Vec<Vec<u8>>>;
@@ -65,10 +71,49 @@ impl Record {
         self.0.digest ^= self.0.entries.remove(&key(kind, name)).map_or(0, |entry| entry.hash);
     }
 
-    /// Forgets the lines of a kind whose names are not to be kept.
+    /// Forgets the lines of a kind whose names are not to be kept, and their held values.
     pub fn retain(&mut self, kind: &str, is_kept: impl Fn(&[u8]) -> bool) {
-        let gone = self.0.entries.extract_if(.., |_, entry| entry.kind() == kind && !is_kept(entry.name()));
+        let is_gone = |entry: &Entry| [kind, HELD].contains(&entry.kind()) && !is_kept(entry.name());
+        let gone = self.0.entries.extract_if(.., |_, entry| is_gone(entry));
         self.0.digest = gone.fold(self.0.digest, |digest, (_, entry)| digest ^ entry.hash);
+    }
+
+    /// Notes the value that the cluster has given a part of a user or directive (rule 3).
+    pub fn note_held(&mut self, name: &[u8], part: &str, value: &[Vec<u8>]) {
+        let word = held_word(part, value);
+        let (same, others) = self.held(name, part);
+        if same.first() != Some(&&word) {
+            let same = std::iter::once(&word).chain(same.into_iter().filter(|old| **old != word));
+            let words = same.take(MOST_HELD).chain(others).cloned().collect();
+            self.0.replace(&Entry::new(HELD, 0, name, Some(words)));
+        }
+    }
+
+    /// Returns whether the cluster may have had this value since the line was last read.
+    pub fn may_have_held(&self, name: &[u8], part: &str, value: &[Vec<u8>]) -> bool {
+        let (same, _) = self.held(name, part);
+        same.len() == MOST_HELD || same.contains(&&held_word(part, value))
+    }
+
+    /// Notes that a line has been read, or that there is none. Only the present values stay.
+    pub fn forget_held(&mut self, name: &[u8]) {
+        let Some(words) = self.find(HELD, name).and_then(Entry::words) else { return };
+        let present = words.chunk_by(|one, next| part_of(one) == part_of(next)).map(|same| same[0].clone());
+        let present = Vec::from_iter(present);
+        if present.len() < words.len() {
+            self.0.replace(&Entry::new(HELD, 0, name, Some(present)));
+        }
+    }
+
+    /// Returns the names that have held values.
+    pub fn holders(&self) -> Vec<Vec<u8>> {
+        self.0.of_kind(HELD).map(|entry| entry.name().to_vec()).collect()
+    }
+
+    /// Returns the words of rule 3 for one part, and those for the others.
+    fn held(&self, name: &[u8], part: &str) -> (Vec<&Vec<u8>>, Vec<&Vec<u8>>) {
+        let words = self.find(HELD, name).and_then(Entry::words).unwrap_or_default();
+        words.iter().partition(|word| part_of(word) == part.as_bytes())
     }
 
     /// Takes all lines of a kind (rule 1). Returns the names of those that differ.
@@ -89,12 +134,37 @@ impl Record {
     }
 }
 
+fn held_word(part: &str, value: &[Vec<u8>]) -> Vec<u8> {
+    format!("{part}:{:x}", Entry::new(part, 0, b"", Some(value.to_vec())).hash as u64).into_bytes()
+}
+
+fn part_of(word: &[u8]) -> &[u8] {
+    word.split(|&byte| byte == b':').next().unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn lines(pairs: &[(&str, &str)]) -> Lines {
         pairs.iter().map(|(name, word)| (name.as_bytes().into(), vec![word.as_bytes().into()])).collect()
+    }
+
+    #[test]
+    fn values_count_as_held_until_the_line_is_read() {
+        let (mut record, value) = (Record::default(), |number: usize| [number.to_string().into_bytes()]);
+        let held =
+            |record: &Record| [0, 1, 2].map(|number| record.may_have_held(b"n", "one", &value(number)));
+        for (part, number) in [("one", 0), ("other", 2), ("one", 1), ("other", 0)] {
+            record.note_held(b"n", part, &value(number));
+        }
+        assert_eq!(held(&record), [true, true, false]);
+        record.forget_held(b"n");
+        assert_eq!(held(&record), [false, true, false]);
+        (10..200).for_each(|number| record.note_held(b"n", "one", &value(number)));
+        assert!(held(&record) == [true; 3] && !record.may_have_held(b"n", "other", &value(2)));
+        record.forget_held(b"n");
+        assert_eq!(held(&record), [false; 3]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! Nothing listens and no file is written, so the node of that file may be running.
 
-use crate::control::admin::load_users_at_start;
+use crate::control::admin::{lay_cluster_settings_over, load_users_at_start};
 use crate::control::storage::places::path;
 use crate::encryption::{self, Loaded};
 use crate::listening;
@@ -48,6 +48,7 @@ fn load(file: &Path, sources: &mut dyn Sources) -> Result<Vec<String>, Box<dyn E
     {
         say("No node has run in this directory. To compare the users with the cluster's, check in the node's data directory.");
     }
+    lay_cluster_settings_over(&mut config.clone())?;
     if config.aclfile().is_some() || config.acl_cluster() {
         config = load_users_at_start(&config)?.0;
     }

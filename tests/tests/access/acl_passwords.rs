@@ -233,7 +233,9 @@ fn a_line_that_may_be_an_accident_stops_the_start() {
 
     let stopped = server.stop();
     write(&first);
-    assert!(stopped.refusal().contains("a password of the user 'app' that the cluster has revoked"));
+    assert!(stopped
+        .refusal()
+        .contains("'app' a password, a state or permissions that the cluster has revoked"));
     let without_line = first.replace("user app on >old\n", "");
     write(&without_line);
     assert!(stopped.refusal().contains("send ACL DELUSER app"));

@@ -168,6 +168,25 @@ fn an_edited_line_holds_on_its_node_until_the_next_config_set() {
 }
 
 #[test]
+fn a_line_that_repeats_an_earlier_config_set_does_not_undo_a_later_one() {
+    let [a, b] = two_shards(&node().with("maxmemory", "100mb").in_config_file());
+    let file = a.dir().join("server.conf");
+    let edit = |from: &str, to: &str| {
+        fs::write(&file, fs::read_to_string(&file).expect("its file").replace(from, to)).expect("written");
+    };
+    say(&mut a.client(), "CONFIG SET maxmemory 200mb").ok();
+    edit("100mb", "200mb");
+    await_value(&[&b], "maxmemory", "209715200");
+    say(&mut b.client(), "CONFIG SET maxmemory 2gb").ok();
+    await_value(&[&a], "maxmemory", "2147483648");
+    edit("200mb", "200mb\ntimeout 300");
+    let a = a.stop();
+    assert!(a.refusal().contains("may be older than the CONFIG SET"));
+    edit("200mb", "2gb");
+    assert_eq!(get(&a.start_again(), "maxmemory"), "2147483648");
+}
+
+#[test]
 fn a_tiny_limit_for_all_clients_leaves_room_for_its_correction() {
     let server = node().start();
     for value in ["10", "10%"] {

@@ -22,8 +22,6 @@ use std::sync::Arc;
 const RULES: &str = "rules";
 /// The kind of the record's lists of passwords that a user's line has lost, or that the cluster has given it. The newest hash is the first.
 const FORMER: &str = "former";
-/// Such a list also has this word if the cluster has had the user turned on.
-const WAS_ON: &[u8] = b"on";
 /// The kinds of the record's lines that have the three parts of a shared user, each with the date of its last change.
 const PARTS: [&str; 3] = ["passwords", "state", "permissions"];
 /// How many such passwords of a user are remembered.
@@ -34,7 +32,8 @@ const MOST_FORMER: usize = 16;
 pub enum Conflict {
     /// The line is gone, and the cluster has the user. A file may just be missing.
     Removed,
-    /// The edit would bring back a password that the cluster has revoked, or a user that it has turned off. The file may be an old copy.
+    /// The edit would bring back a password that the cluster has revoked, or a part that it has had and changed since the line was
+    /// last read. The file may be an old copy, or the line may be older than that change.
     Revoked,
     /// There is no record, the file is newer than the last change, and the cluster takes a password that the line does not.
     Undated,
@@ -45,8 +44,8 @@ pub enum Conflict {
 struct Edit {
     before: Option<User>,
     after: Option<User>,
-    /// Whether the user in force has something of the edit that the ledger lacks.
-    is_ahead: bool,
+    /// The user in force, if it has something of the edit that the ledger lacks.
+    ahead: Option<User>,
     has_conflict: bool,
 }
 
@@ -73,13 +72,14 @@ impl Edits {
         let (date, earlier) = (record.date_of_edits(RULES, changed_ms, now_ms), record.clone());
         let mut edits = Edits { record, pending: BTreeMap::new(), date, ledger_digest: 0 };
         let context = Context { keeps_unknown_names: true, ..context };
-        for name in edits.note_lines(configured, now_ms).into_iter().filter(|_| date.is_some()) {
+        for name in edits.replace_lines(configured, now_ms).into_iter().filter(|_| date.is_some()) {
             let rules = earlier.find(RULES, &name).and_then(Entry::words);
             let before =
                 rules.and_then(|rules| User::new(&name, context).ok()?.with_rules(rules, context).ok());
             let after = configured.find(&name).map(|(_, user)| user.clone());
-            edits.pending.insert(name.into(), Edit { before, after, is_ahead: false, has_conflict: false });
+            edits.pending.insert(name.into(), Edit { before, after, ahead: None, has_conflict: false });
         }
+        edits.forget_held();
         edits
     }
 
@@ -107,32 +107,35 @@ impl Edits {
         let former = self.record.find(FORMER, name).and_then(Entry::words).unwrap_or_default();
         let changed_ms = |part| self.record.find(part, name).filter(|_| shared.is_some()).map(Entry::stamp);
         let is_later = PARTS.map(|part| self.date >= changed_ms(part).or(Some(made_ms(entry))));
-        let merged = edit.onto(shared.as_ref(), is_later, former);
-        (edit.has_conflict, edit.is_ahead) = (merged.is_err(), false);
+        let was_held = |user: &User| {
+            let parts = parts_of(user);
+            [0, 1, 2].map(|part| self.record.may_have_held(name, PARTS[part], &parts[part]))
+        };
+        let merged = edit.onto(shared.as_ref(), is_later, former, was_held);
+        (edit.has_conflict, edit.ahead) = (merged.is_err(), None);
         if edit.has_conflict {
             users.remove(name);
         }
         if let Some(user) = merged?.filter(|user| Some(user) != shared.as_ref()) {
-            edit.is_ahead = users.put(user).is_ok();
+            edit.ahead = users.put(user.clone()).is_ok().then_some(user);
         }
-        Ok(edit.is_ahead)
+        Ok(edit.ahead.is_some())
     }
 
-    /// Notes the passwords that `users` have just got from this entry. If the user has a line, notes which parts have changed, too.
+    /// Notes the parts that `users` have just got from this entry. If the user has a line, notes when they have changed, too.
     pub fn note_shared(&mut self, entry: &Entry, users: &Users) {
         let name = entry.name();
         let Some((_, user)) = users.find(name) else {
             return PARTS.iter().for_each(|part| self.record.forget(part, name));
         };
+        let parts = PARTS.into_iter().zip(parts_of(user));
+        parts.clone().for_each(|(part, value)| self.record.note_held(name, part, &value));
         let known = |kind| self.record.find(kind, name).and_then(Entry::words).unwrap_or_default();
-        let present = Vec::from_iter(user.rules().into_iter().filter(|rule| is_remembered(rule)));
+        let present = Vec::from_iter(user.rules().into_iter().filter(|rule| rule.starts_with(b"#")));
         let older = known(FORMER).iter().filter(|word| !present.contains(word)).take(MOST_FORMER);
         let mut lines = vec![(FORMER, present.iter().chain(older).cloned().collect())];
         if self.record.find(RULES, name).is_some() {
-            let blank = User::without_rights(Arc::clone(user.name()), false);
-            let state = blank.with_login_of(user).with_passwords_of(&blank);
-            let parts = [blank.with_passwords_of(user), state, user.with_login_of(&blank)];
-            lines.extend(PARTS.into_iter().zip(parts.map(|part| part.rules())));
+            lines.extend(parts);
         }
         lines.retain(|(kind, words)| known(kind) != &words[..]);
         for (kind, words) in lines {
@@ -157,12 +160,30 @@ impl Edits {
 
     /// The node has all changes of its cluster. Returns the users that it has to share as they are in force.
     pub fn handle_agreement(&mut self) -> Vec<Arc<[u8]>> {
-        let settled = self.pending.extract_if(.., |_, edit| !edit.has_conflict);
-        settled.filter(|(_, edit)| edit.is_ahead).map(|(name, _)| name).collect()
+        let settled = Vec::from_iter(self.pending.extract_if(.., |_, edit| !edit.has_conflict));
+        for (name, edit) in &settled {
+            // What the edit replaces may come back by another edit.
+            let parts = edit.ahead.iter().flat_map(|user| PARTS.into_iter().zip(parts_of(user)));
+            parts.for_each(|(part, value)| self.record.note_held(name, part, &value));
+            self.record.forget_held(name);
+        }
+        settled.into_iter().filter(|(_, edit)| edit.ahead.is_some()).map(|(name, _)| name).collect()
     }
 
-    /// Notes that the configuration has these users, as after CONFIG REWRITE, ACL SAVE or ACL LOAD. Returns the names that differ.
-    pub fn note_lines(&mut self, configured: &Users, now_ms: u64) -> Vec<Vec<u8>> {
+    /// Notes that the configuration has these users, as after CONFIG REWRITE, ACL SAVE or ACL LOAD.
+    pub fn note_lines(&mut self, configured: &Users, now_ms: u64) {
+        self.replace_lines(configured, now_ms);
+        self.forget_held();
+    }
+
+    /// Forgets what the users had before their lines were read. An edit needs that until it is settled.
+    fn forget_held(&mut self) {
+        let names = self.record.holders().into_iter().filter(|name| !self.pending.contains_key(&name[..]));
+        names.for_each(|name| self.record.forget_held(&name));
+    }
+
+    /// Returns the names whose lines differ.
+    fn replace_lines(&mut self, configured: &Users, now_ms: u64) -> Vec<Vec<u8>> {
         let lines: Lines = configured.iter().map(|user| (user.name().to_vec(), user.rules())).collect();
         let earlier = self.record.clone();
         let names = self.record.replace(RULES, &lines, now_ms, now_ms);
@@ -182,12 +203,13 @@ impl Edits {
 
 impl Edit {
     /// Returns what the edit makes of the cluster's user, which is `None` if it is deleted. `is_later` than the cluster's last change
-    /// of each of the [`PARTS`].
+    /// of each of the [`PARTS`]. `was_held` tells which parts of a user the cluster may have had since the line was last read.
     fn onto(
         &self,
         shared: Option<&User>,
         is_later: [bool; 3],
         former: &[Vec<u8>],
+        was_held: impl Fn(&User) -> [bool; 3],
     ) -> Result<Option<User>, Conflict> {
         let Some(line) = &self.after else {
             return if shared.is_some_and(User::is_on) {
@@ -197,16 +219,20 @@ impl Edit {
             };
         };
         // Rules 1 and 2, for the part in which two users are the `same`.
-        let takes = |is_later: bool, same: fn(&User, &User) -> bool| match &self.before {
-            Some(before) => !same(before, line) && (is_later || shared.is_some_and(|it| same(before, it))),
-            None => is_later,
+        let is_repeat = was_held(line);
+        let takes = |part: usize, same: fn(&User, &User) -> bool| match &self.before {
+            Some(before) => {
+                let is_untouched = !is_repeat[part] && shared.is_some_and(|it| same(before, it));
+                !same(before, line) && (is_later[part] || is_untouched)
+            }
+            None => is_later[part],
         };
         // The passwords of the earlier line that the cluster has revoked.
         let missing_in_shared =
             |user: &User| shared.map_or_else(|| user.password_hashes(), |it| lacking(user, it));
         let revoked = self.before.as_ref().map(missing_in_shared).unwrap_or_default();
         let user = match shared {
-            None if takes(is_later[0], User::has_passwords_of) => line.clone(),
+            None if takes(0, User::has_passwords_of) => line.clone(),
             None => return Ok(None),
             Some(shared) => {
                 let removed = self.before.as_ref().map(|before| lacking(before, line)).unwrap_or_default();
@@ -216,9 +242,9 @@ impl Edit {
                     && lacking(line, shared).iter().all(|hash| revoked.contains(hash))
                     && line.takes_any_password() == shared.takes_any_password();
                 let [passwords, state, permissions] = [
-                    (takes(is_later[0], User::has_passwords_of) || is_left) && !is_done,
-                    takes(is_later[1], |one, other| one.is_on() == other.is_on()),
-                    takes(is_later[2], |one, other| one.with_login_of(other) == *other),
+                    (takes(0, User::has_passwords_of) || is_left) && !is_done,
+                    takes(1, |one, other| one.is_on() == other.is_on()),
+                    takes(2, |one, other| one.with_login_of(other) == *other),
                 ]
                 .map(|is_taken| if is_taken { line } else { shared });
                 permissions.with_login_of(state).with_passwords_of(passwords)
@@ -232,18 +258,23 @@ impl Edit {
         let was_known = |hash: &String| {
             revoked.contains(hash) || former.iter().any(|rule| rule.ends_with(hash.as_bytes()))
         };
-        let turns_on = user.is_on() && shared.is_some_and(|shared| !shared.is_on());
-        let turns_on_again = turns_on && former.iter().any(|word| word == WAS_ON);
-        match turns_on_again || missing_in_shared(&user).iter().any(was_known) {
+        let (parts, present, is_old) = (parts_of(&user), shared.map(parts_of), was_held(&user));
+        let comes_back = match &present {
+            Some(present) => (0..PARTS.len()).any(|part| is_old[part] && parts[part] != present[part]),
+            None => is_old[0],
+        };
+        match comes_back || missing_in_shared(&user).iter().any(was_known) {
             true => Err(Conflict::Revoked),
             false => Ok(Some(user)),
         }
     }
 }
 
-/// Returns whether a rule belongs into a list of the kind [`FORMER`].
-fn is_remembered(rule: &[u8]) -> bool {
-    rule.starts_with(b"#") || rule == WAS_ON
+/// Returns the rules of each of the [`PARTS`].
+fn parts_of(user: &User) -> [Vec<Vec<u8>>; 3] {
+    let blank = User::without_rights(Arc::clone(user.name()), false);
+    let state = blank.with_login_of(user).with_passwords_of(&blank);
+    [blank.with_passwords_of(user), state, user.with_login_of(&blank)].map(|part| part.rules())
 }
 
 /// Returns the hashes of the passwords of a user that another one lacks.
@@ -278,7 +309,7 @@ mod tests {
     fn start(lines: &[&str]) -> (Edits, Users) {
         let (last, earlier) = lines.split_last().expect("a line");
         let mut first = Edits::find(Record::default(), &Users::default(), None, READ_MS, context());
-        earlier.iter().for_each(|line| drop(first.note_lines(&users(line), READ_MS)));
+        earlier.iter().for_each(|line| first.note_lines(&users(line), READ_MS));
         (Edits::find(first.record, &users(last), Some(EDIT_MS), EDIT_MS + 100, context()), users(last))
     }
 
@@ -353,14 +384,48 @@ mod tests {
     /// The line was written while the node ran, at a time that the node cannot tell.
     #[test]
     fn no_line_that_repeats_an_earlier_command_undoes_a_later_one() {
-        for (earlier, revoked) in [("", ""), ("", "app on >b"), ("app off >a", "app off >a")] {
-            let (mut edits, mut in_force) = start(&[earlier, "app on >a"]);
-            let results =
-                [entry("app", "app on >a", READ_MS), entry("app", revoked, READ_MS + 1)].map(|entry| {
-                    apply([&entry], &mut in_force, context());
-                    edits.lay_over(&entry, &mut in_force)
-                });
+        for (earlier, line, revoked) in [
+            ("", "app on >a", ""),
+            ("", "app on >a", "app on >b"),
+            ("app off >a", "app on >a", "app off >a"),
+            ("", "app on nopass", "app on >a"),
+            ("", "app on nopass", ""),
+            ("app on >a ~x", "app on >a ~x ~y", "app on >a ~x"),
+        ] {
+            let (mut edits, mut in_force) = start(&[earlier, line]);
+            let results = [entry("app", line, READ_MS), entry("app", revoked, READ_MS + 1)].map(|entry| {
+                apply([&entry], &mut in_force, context());
+                edits.lay_over(&entry, &mut in_force)
+            });
             assert_eq!(results, [Ok(false), Err(Conflict::Revoked)], "{revoked}");
+        }
+    }
+
+    #[test]
+    fn a_later_command_that_restores_the_earlier_line_holds() {
+        let lines = ["app on >a ~x", "app on >a ~x ~y"];
+        assert_eq!(after_changes(&lines, &[lines[1], lines[0]]), Ok(users(lines[0])));
+    }
+
+    #[test]
+    fn no_number_of_rotations_lets_the_first_password_back_in() {
+        let changes = Vec::from_iter((0..200).map(|number| format!("app on >{number}")));
+        let (mut edits, mut in_force) = start(&["", &changes[0]]);
+        for (stamp, change) in (READ_MS - 200..).zip(&changes) {
+            let entry = entry("app", change, stamp);
+            apply([&entry], &mut in_force, context());
+            assert_ne!(edits.lay_over(&entry, &mut in_force), Ok(true), "{change}");
+        }
+    }
+
+    #[test]
+    fn an_edit_can_undo_another_one() {
+        let (mut record, mut shared) = (start(&["app on >a ~x"]).0.record, "app on >a ~x");
+        for (now_ms, line) in (EDIT_MS + 200..).zip(["app off >a ~y", "app on >a ~x", "app off >a ~y"]) {
+            let mut edits = Edits::find(record, &users(line), None, now_ms, context());
+            assert_eq!(edits.lay_over(&entry("app", shared, now_ms - 1), &mut users(shared)), Ok(true));
+            assert_eq!(edits.handle_agreement().len(), 1);
+            (record, shared) = (edits.record, line);
         }
     }
 

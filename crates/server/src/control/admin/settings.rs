@@ -67,7 +67,8 @@ fn note_override(config: &Config, id: Id, entry: &Entry, source: &str) {
     }
 }
 
-/// Lays the stored directives of the cluster over a configuration. Fails if their file cannot be read.
+/// Lays the stored directives of the cluster over a configuration. Fails if their file cannot be read, or if an edit cannot
+/// be dated (`own.rs`).
 pub fn lay_over(config: &mut Config) -> Result<(), String> {
     if !config.config_cluster() {
         return Ok(());
@@ -123,6 +124,7 @@ impl SharedSettings {
     fn publish(&mut self, entries: &[Arc<Entry>]) {
         if !entries.is_empty() && !self.membership.is_some_and(Membership::is_alone) {
             self.exchange.publish(entries);
+            entries.iter().for_each(|entry| self.own.note_shared(entry));
         }
     }
 }
@@ -172,6 +174,7 @@ impl Admin {
             Err(damage) => return shared.driver.ignore(from, damage),
         };
         for entry in &changes {
+            shared.own.note_shared(entry);
             match (directive_of(entry), shared.own.holding_against(entry)) {
                 (Some(id), Some(source)) => note_override(&self.config, id, entry, source),
                 (id, _) => shared.pending.extend(id),

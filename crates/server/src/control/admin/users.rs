@@ -169,9 +169,9 @@ impl SharedUsers {
                  To delete it, start with its line once more, send ACL DELUSER {name}, and then remove the line. To keep it without a line, delete {record}."
             ),
             Conflict::Revoked => format!(
-                "The edited configuration has a password of the user '{name}' that the cluster has revoked, or turns that user on \
-                 again (acl-cluster). Give the line the present password or a new one, and the present 'on' or 'off'. Only ACL SETUSER brings \
-                 back what was revoked."
+                "The edited configuration gives the user '{name}' a password, a state or permissions that the cluster has revoked \
+                 (acl-cluster). Give the line what ACL LIST shows on another node, or something new. Only ACL SETUSER brings back what \
+                 was revoked."
             ),
             Conflict::Undated => format!(
                 "The cluster's user '{name}' takes a password that the configuration does not (acl-cluster), and without {record} it \
