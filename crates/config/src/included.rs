@@ -5,6 +5,7 @@
 use crate::{arguments, lines, Config, Id, LoadError, Loader, Sources};
 use acl::Catalog;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 /// The text of each included file that has any, by the name in its `include` line.
 #[derive(Clone, Debug, Default)]
@@ -19,8 +20,8 @@ pub(crate) struct Included {
     pub lines: BTreeMap<Id, Vec<Vec<u8>>>,
     /// What was read behind the configuration file.
     pub tail: Tail,
-    /// When the last of the files was changed, in unix milliseconds.
-    pub changed_ms: Option<u64>,
+    /// What [`Sources::files`] has told.
+    pub files: Option<Vec<(PathBuf, u64)>>,
 }
 
 /// Standard input, and the options as lines.
@@ -43,7 +44,13 @@ impl Config {
 
     /// Returns when the files were last changed, in unix milliseconds, or 0 without files. Standard input has no such time.
     pub fn files_changed_ms(&self) -> Option<u64> {
-        self.included.changed_ms.filter(|_| self.included.tail.stdin.is_none())
+        let files = self.included.files.as_ref().filter(|_| self.included.tail.stdin.is_none())?;
+        Some(files.iter().map(|(_, changed_ms)| *changed_ms).max().unwrap_or(0))
+    }
+
+    /// Returns the files that the start has read, each with the time of its last change.
+    pub fn files(&self) -> &[(PathBuf, u64)] {
+        self.included.files.as_deref().unwrap_or_default()
     }
 
     /// Returns whether the command line has a user or `requirepass`.

@@ -48,8 +48,8 @@ pub trait Sources {
     fn read_file(&mut self, name: &[u8]) -> Result<Vec<u8>, String>;
     /// Returns all of standard input.
     fn read_stdin(&mut self) -> Result<Vec<u8>, String>;
-    /// Returns when the last of the files that were read has been changed, in unix milliseconds, if that is known.
-    fn changed_ms(&self) -> Option<u64> {
+    /// Returns the files that were read, each with the time of its last change in unix milliseconds, if that is known.
+    fn files(&self) -> Option<Vec<(std::path::PathBuf, u64)>> {
         None
     }
     /// Returns lines that are read before all others.
@@ -263,7 +263,7 @@ impl Loader {
                 included.options.entry(id).or_default().extend_from_slice(&words[1..]);
             }
         }
-        (included.tail, included.changed_ms) = (tail, sources.changed_ms());
+        (included.tail, included.files) = (tail, sources.files());
         Ok(())
     }
 

@@ -17,7 +17,7 @@ mod tests;
 mod text;
 
 pub use exchange::{Exchange, Message};
-pub use record::{Lines, Record};
+pub use record::{Later, Lines, Record, Span};
 pub use text::{Book, Contents, Damaged};
 
 use sha2::{Digest, Sha256};

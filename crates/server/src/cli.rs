@@ -238,14 +238,15 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
 /// The files and the standard input of this machine.
 #[derive(Default)]
 struct Machine {
-    /// When the last of the files that were read has been changed.
-    changed_ms: u64,
+    /// The files that were read, each with the time of its last change.
+    files: Vec<(PathBuf, u64)>,
 }
 
 impl Machine {
     fn read(&mut self, file: &Path) -> Result<Vec<u8>, String> {
         let text = std::fs::read(file).map_err(|error| reason(&error))?;
-        self.changed_ms = self.changed_ms.max(runtime::control::changed_ms(file).unwrap_or(u64::MAX));
+        let changed_ms = runtime::control::changed_ms(file).unwrap_or(u64::MAX);
+        self.files.push((std::path::absolute(file).map_err(|error| reason(&error))?, changed_ms));
         Ok(text)
     }
 }
@@ -255,8 +256,8 @@ impl Sources for Machine {
         commands::acl_catalog()
     }
 
-    fn changed_ms(&self) -> Option<u64> {
-        Some(self.changed_ms)
+    fn files(&self) -> Option<Vec<(PathBuf, u64)>> {
+        Some(self.files.clone())
     }
 
     fn defaults(&self) -> Vec<u8> {

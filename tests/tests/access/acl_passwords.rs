@@ -206,6 +206,26 @@ fn an_edited_password_of_a_shared_user_reaches_all_nodes_with_the_first_restart(
 }
 
 #[test]
+fn a_line_that_repeats_an_earlier_command_brings_back_no_permission() {
+    let file = File::with("user app on >pw ~shop:* +@all\n");
+    let server = node().with("include", file.name()).start();
+    nodes::own_all_slots(&server);
+    say(&mut server.client(), "ACL SETUSER app ~pay:*").ok();
+    file.write("user app on >pw ~pay:* ~shop:* +@all\n");
+    say(&mut server.client(), "ACL SETUSER app resetkeys ~shop:*").ok();
+    file.write("user app on >pw ~pay:* ~shop:* +@all\ntimeout 300\n");
+    let stopped = server.stop();
+    assert!(stopped.refusal().contains("the cluster has changed the same part of it, perhaps later"));
+
+    // Files that stay as they are until the command leave no doubt.
+    file.write("user app on >pw ~shop:* +@all\n");
+    let server = stopped.start_again();
+    say(&mut server.client(), "ACL SETUSER app ~cart:*").ok();
+    file.write("user app on >pw ~pay:* +@all\n");
+    assert!(say(&mut server.stop().start_again().client(), "ACL LIST").items()[0].text().contains("~pay:*"));
+}
+
+#[test]
 fn a_changed_option_changes_a_shared_password() {
     let server = node().with("requirepass", "old").start();
     for line in ["CLUSTER ADDSLOTSRANGE 0 16383", "ACL SETUSER default"] {
@@ -233,9 +253,7 @@ fn a_line_that_may_be_an_accident_stops_the_start() {
 
     let stopped = server.stop();
     write(&first);
-    assert!(stopped
-        .refusal()
-        .contains("'app' a password, a state or permissions that the cluster has revoked"));
+    assert!(stopped.refusal().contains("a password of the user 'app' that the cluster has revoked"));
     let without_line = first.replace("user app on >old\n", "");
     write(&without_line);
     assert!(stopped.refusal().contains("send ACL DELUSER app"));

@@ -181,9 +181,16 @@ fn a_line_that_repeats_an_earlier_config_set_does_not_undo_a_later_one() {
     await_value(&[&a], "maxmemory", "2147483648");
     edit("200mb", "200mb\ntimeout 300");
     let a = a.stop();
-    assert!(a.refusal().contains("may be older than the CONFIG SET"));
+    assert!(a.refusal().contains("a CONFIG SET has given the cluster '2147483648', perhaps later"));
     edit("200mb", "2gb");
-    assert_eq!(get(&a.start_again(), "maxmemory"), "2147483648");
+    let a = a.start_again();
+    assert_eq!(get(&a, "maxmemory"), "2147483648");
+
+    // What the node writes itself leaves no doubt.
+    say(&mut a.client(), "CONFIG REWRITE").ok();
+    say(&mut a.client(), "CONFIG SET timeout 400").ok();
+    edit("timeout 300", "timeout 500");
+    assert_eq!(get(&a.crash().start_again(), "timeout"), "500");
 }
 
 #[test]

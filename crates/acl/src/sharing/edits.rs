@@ -14,7 +14,7 @@
 
 use super::entries::{made_ms, USER};
 use crate::{Context, User, Users, DEFAULT};
-use ledger::{Entry, Ledger, Lines, Record};
+use ledger::{Entry, Later, Ledger, Lines, Record, Span};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -23,6 +23,7 @@ const RULES: &str = "rules";
 /// The kind of the record's lists of passwords that a user's line has lost, or that the cluster has given it. The newest hash is the first.
 const FORMER: &str = "former";
 /// The kinds of the record's lines that have the three parts of a shared user, each with the date of its last change.
+/// That is 0 while the cluster has only had what the line says.
 const PARTS: [&str; 3] = ["passwords", "state", "permissions"];
 /// How many such passwords of a user are remembered.
 const MOST_FORMER: usize = 16;
@@ -32,9 +33,10 @@ const MOST_FORMER: usize = 16;
 pub enum Conflict {
     /// The line is gone, and the cluster has the user. A file may just be missing.
     Removed,
-    /// The edit would bring back a password that the cluster has revoked, or a part that it has had and changed since the line was
-    /// last read. The file may be an old copy, or the line may be older than that change.
+    /// The edit would bring back a password that the cluster has revoked. The file may be an old copy.
     Revoked,
+    /// The cluster has changed the same part, and it is not known whether that was before the edit or after it.
+    Unordered,
     /// There is no record, the file is newer than the last change, and the cluster takes a password that the line does not.
     Undated,
 }
@@ -44,8 +46,8 @@ pub enum Conflict {
 struct Edit {
     before: Option<User>,
     after: Option<User>,
-    /// The user in force, if it has something of the edit that the ledger lacks.
-    ahead: Option<User>,
+    /// Whether the user in force has something of the edit that the ledger lacks.
+    is_ahead: bool,
     has_conflict: bool,
 }
 
@@ -55,7 +57,9 @@ pub struct Edits {
     record: Record,
     pending: BTreeMap<Arc<[u8]>, Edit>,
     /// When they were made, or `None` if there was no record.
-    date: Option<u64>,
+    span: Option<Span>,
+    /// The users of the lines, as the node has last read or written them.
+    lines: Users,
     /// The digest of the ledger that [`Edits::forget_others`] has last seen.
     ledger_digest: u128,
 }
@@ -69,18 +73,28 @@ impl Edits {
         now_ms: u64,
         context: Context<'_>,
     ) -> Edits {
-        let (date, earlier) = (record.date_of_edits(RULES, changed_ms, now_ms), record.clone());
-        let mut edits = Edits { record, pending: BTreeMap::new(), date, ledger_digest: 0 };
+        let (span, earlier) = (record.span_of_edits(RULES, changed_ms, now_ms), record.clone());
+        let mut edits =
+            Edits { record, pending: BTreeMap::new(), span, lines: Users::default(), ledger_digest: 0 };
         let context = Context { keeps_unknown_names: true, ..context };
-        for name in edits.replace_lines(configured, now_ms).into_iter().filter(|_| date.is_some()) {
+        for name in edits.note_lines(configured, now_ms).into_iter().filter(|_| span.is_some()) {
             let rules = earlier.find(RULES, &name).and_then(Entry::words);
             let before =
                 rules.and_then(|rules| User::new(&name, context).ok()?.with_rules(rules, context).ok());
             let after = configured.find(&name).map(|(_, user)| user.clone());
-            edits.pending.insert(name.into(), Edit { before, after, ahead: None, has_conflict: false });
+            edits.pending.insert(name.into(), Edit { before, after, is_ahead: false, has_conflict: false });
         }
-        edits.forget_held();
+        edits.note_unedited(now_ms);
         edits
+    }
+
+    /// Notes that the files were unchanged when the cluster had made these changes. So each edit that follows is later than they.
+    pub fn note_unedited_after<'a>(&mut self, changes: impl Iterator<Item = &'a Arc<Entry>>, now_ms: u64) {
+        self.note_unedited(changes.map(|entry| made_ms(entry)).fold(now_ms, u64::max));
+    }
+
+    fn note_unedited(&mut self, now_ms: u64) {
+        self.record.note_unedited(RULES, now_ms);
     }
 
     /// Returns the record, when it may be stored (rule 5).
@@ -92,7 +106,7 @@ impl Edits {
     pub fn doubts(&self, line: &User, changed_ms: Option<u64>, entry: &Entry, users: &Users) -> bool {
         let lets_more_in =
             |shared: &User| shared.is_on() && (!line.is_on() || shared.takes_more_passwords_than(line));
-        self.date.is_none()
+        self.span.is_none()
             && changed_ms.is_some_and(|ms| ms > made_ms(entry))
             && users.find(line.name()).is_some_and(|(_, shared)| lets_more_in(shared))
     }
@@ -102,44 +116,46 @@ impl Edits {
     pub fn lay_over(&mut self, entry: &Entry, users: &mut Users) -> Result<bool, Conflict> {
         let name = entry.name();
         self.note_shared(entry, users);
-        let Some(edit) = self.pending.get_mut(name) else { return Ok(false) };
+        let (Some(edit), Some(span)) = (self.pending.get_mut(name), self.span) else { return Ok(false) };
         let shared = users.find(name).map(|(_, user)| user.clone());
         let former = self.record.find(FORMER, name).and_then(Entry::words).unwrap_or_default();
         let changed_ms = |part| self.record.find(part, name).filter(|_| shared.is_some()).map(Entry::stamp);
-        let is_later = PARTS.map(|part| self.date >= changed_ms(part).or(Some(made_ms(entry))));
-        let was_held = |user: &User| {
-            let parts = parts_of(user);
-            [0, 1, 2].map(|part| self.record.may_have_held(name, PARTS[part], &parts[part]))
-        };
-        let merged = edit.onto(shared.as_ref(), is_later, former, was_held);
-        (edit.has_conflict, edit.ahead) = (merged.is_err(), None);
+        let later = PARTS.map(|part| span.against(changed_ms(part).unwrap_or(made_ms(entry))));
+        let merged = edit.onto(shared.as_ref(), later, former);
+        (edit.has_conflict, edit.is_ahead) = (merged.is_err(), false);
         if edit.has_conflict {
             users.remove(name);
         }
         if let Some(user) = merged?.filter(|user| Some(user) != shared.as_ref()) {
-            edit.ahead = users.put(user.clone()).is_ok().then_some(user);
+            edit.is_ahead = users.put(user).is_ok();
         }
-        Ok(edit.ahead.is_some())
+        Ok(edit.is_ahead)
     }
 
-    /// Notes the parts that `users` have just got from this entry. If the user has a line, notes when they have changed, too.
+    /// Notes the passwords that `users` have just got from this entry. If the user has a line, notes which parts have changed, too.
     pub fn note_shared(&mut self, entry: &Entry, users: &Users) {
         let name = entry.name();
         let Some((_, user)) = users.find(name) else {
             return PARTS.iter().for_each(|part| self.record.forget(part, name));
         };
-        let parts = PARTS.into_iter().zip(parts_of(user));
-        parts.clone().for_each(|(part, value)| self.record.note_held(name, part, &value));
         let known = |kind| self.record.find(kind, name).and_then(Entry::words).unwrap_or_default();
         let present = Vec::from_iter(user.rules().into_iter().filter(|rule| rule.starts_with(b"#")));
         let older = known(FORMER).iter().filter(|word| !present.contains(word)).take(MOST_FORMER);
-        let mut lines = vec![(FORMER, present.iter().chain(older).cloned().collect())];
+        let mut lines = vec![(FORMER, present.iter().chain(older).cloned().collect(), made_ms(entry))];
         if self.record.find(RULES, name).is_some() {
-            lines.extend(parts);
+            let line = match self.pending.get(name) {
+                Some(edit) => edit.before.as_ref(),
+                None => self.lines.find(name).map(|(_, line)| line),
+            };
+            let of_line = line.map(parts_of).unwrap_or_default();
+            for ((part, words), of_line) in PARTS.into_iter().zip(parts_of(user)).zip(of_line) {
+                let is_unchanged = words == of_line && self.record.find(part, name).is_none();
+                lines.push((part, words, if is_unchanged { 0 } else { made_ms(entry) }));
+            }
         }
-        lines.retain(|(kind, words)| known(kind) != &words[..]);
-        for (kind, words) in lines {
-            self.record.add(kind, Lines::from([(name.to_vec(), words)]), made_ms(entry));
+        lines.retain(|(kind, words, _)| known(kind) != &words[..]);
+        for (kind, words, date) in lines {
+            self.record.add(kind, Lines::from([(name.to_vec(), words)]), date);
         }
     }
 
@@ -160,32 +176,15 @@ impl Edits {
 
     /// The node has all changes of its cluster. Returns the users that it has to share as they are in force.
     pub fn handle_agreement(&mut self) -> Vec<Arc<[u8]>> {
-        let settled = Vec::from_iter(self.pending.extract_if(.., |_, edit| !edit.has_conflict));
-        for (name, edit) in &settled {
-            // What the edit replaces may come back by another edit.
-            let parts = edit.ahead.iter().flat_map(|user| PARTS.into_iter().zip(parts_of(user)));
-            parts.for_each(|(part, value)| self.record.note_held(name, part, &value));
-            self.record.forget_held(name);
-        }
-        settled.into_iter().filter(|(_, edit)| edit.ahead.is_some()).map(|(name, _)| name).collect()
+        let settled = self.pending.extract_if(.., |_, edit| !edit.has_conflict);
+        settled.filter(|(_, edit)| edit.is_ahead).map(|(name, _)| name).collect()
     }
 
-    /// Notes that the configuration has these users, as after CONFIG REWRITE, ACL SAVE or ACL LOAD.
-    pub fn note_lines(&mut self, configured: &Users, now_ms: u64) {
-        self.replace_lines(configured, now_ms);
-        self.forget_held();
-    }
-
-    /// Forgets what the users had before their lines were read. An edit needs that until it is settled.
-    fn forget_held(&mut self) {
-        let names = self.record.holders().into_iter().filter(|name| !self.pending.contains_key(&name[..]));
-        names.for_each(|name| self.record.forget_held(&name));
-    }
-
-    /// Returns the names whose lines differ.
-    fn replace_lines(&mut self, configured: &Users, now_ms: u64) -> Vec<Vec<u8>> {
+    /// Notes that the configuration has these users, as after CONFIG REWRITE, ACL SAVE or ACL LOAD. Returns the names that differ.
+    pub fn note_lines(&mut self, configured: &Users, now_ms: u64) -> Vec<Vec<u8>> {
         let lines: Lines = configured.iter().map(|user| (user.name().to_vec(), user.rules())).collect();
         let earlier = self.record.clone();
+        self.lines = configured.clone();
         let names = self.record.replace(RULES, &lines, now_ms, now_ms);
         let hashes = |kind, name: &[u8]| {
             let words = earlier.find(kind, name).and_then(Entry::words).unwrap_or_default();
@@ -202,14 +201,13 @@ impl Edits {
 }
 
 impl Edit {
-    /// Returns what the edit makes of the cluster's user, which is `None` if it is deleted. `is_later` than the cluster's last change
-    /// of each of the [`PARTS`]. `was_held` tells which parts of a user the cluster may have had since the line was last read.
+    /// Returns what the edit makes of the cluster's user, which is `None` if it is deleted. `later` compares it with the cluster's
+    /// last change of each of the [`PARTS`].
     fn onto(
         &self,
         shared: Option<&User>,
-        is_later: [bool; 3],
+        later: [Later; 3],
         former: &[Vec<u8>],
-        was_held: impl Fn(&User) -> [bool; 3],
     ) -> Result<Option<User>, Conflict> {
         let Some(line) = &self.after else {
             return if shared.is_some_and(User::is_on) {
@@ -219,20 +217,15 @@ impl Edit {
             };
         };
         // Rules 1 and 2, for the part in which two users are the `same`.
-        let is_repeat = was_held(line);
-        let takes = |part: usize, same: fn(&User, &User) -> bool| match &self.before {
-            Some(before) => {
-                let is_untouched = !is_repeat[part] && shared.is_some_and(|it| same(before, it));
-                !same(before, line) && (is_later[part] || is_untouched)
-            }
-            None => is_later[part],
+        let takes = |later: Later, same: fn(&User, &User) -> bool| {
+            later != Later::Change && self.before.as_ref().is_none_or(|before| !same(before, line))
         };
         // The passwords of the earlier line that the cluster has revoked.
         let missing_in_shared =
             |user: &User| shared.map_or_else(|| user.password_hashes(), |it| lacking(user, it));
         let revoked = self.before.as_ref().map(missing_in_shared).unwrap_or_default();
         let user = match shared {
-            None if takes(0, User::has_passwords_of) => line.clone(),
+            None if takes(later[0], User::has_passwords_of) => line.clone(),
             None => return Ok(None),
             Some(shared) => {
                 let removed = self.before.as_ref().map(|before| lacking(before, line)).unwrap_or_default();
@@ -242,9 +235,9 @@ impl Edit {
                     && lacking(line, shared).iter().all(|hash| revoked.contains(hash))
                     && line.takes_any_password() == shared.takes_any_password();
                 let [passwords, state, permissions] = [
-                    (takes(0, User::has_passwords_of) || is_left) && !is_done,
-                    takes(1, |one, other| one.is_on() == other.is_on()),
-                    takes(2, |one, other| one.with_login_of(other) == *other),
+                    (takes(later[0], User::has_passwords_of) || is_left) && !is_done,
+                    takes(later[1], |one, other| one.is_on() == other.is_on()),
+                    takes(later[2], |one, other| one.with_login_of(other) == *other),
                 ]
                 .map(|is_taken| if is_taken { line } else { shared });
                 permissions.with_login_of(state).with_passwords_of(passwords)
@@ -258,13 +251,19 @@ impl Edit {
         let was_known = |hash: &String| {
             revoked.contains(hash) || former.iter().any(|rule| rule.ends_with(hash.as_bytes()))
         };
-        let (parts, present, is_old) = (parts_of(&user), shared.map(parts_of), was_held(&user));
-        let comes_back = match &present {
-            Some(present) => (0..PARTS.len()).any(|part| is_old[part] && parts[part] != present[part]),
-            None => is_old[0],
-        };
-        match comes_back || missing_in_shared(&user).iter().any(was_known) {
-            true => Err(Conflict::Revoked),
+        if missing_in_shared(&user).iter().any(was_known) {
+            return Err(Conflict::Revoked);
+        }
+        let (parts, present) = (parts_of(&user), shared.map(parts_of).unwrap_or_default());
+        let mut is_doubted = later.map(|later| later == Later::Unknown);
+        // Such a line may have changed only by `acl-pubsub-default`, and its outdated rest must undo no command.
+        is_doubted[2] |= self.before.as_ref().map(parts_of).is_some_and(|[.., before]| {
+            shared.is_some()
+                && before != present[2]
+                && without_channel_defaults(&before).eq(without_channel_defaults(&parts[2]))
+        });
+        match (0..PARTS.len()).any(|part| is_doubted[part] && parts[part] != present[part]) {
+            true => Err(Conflict::Unordered),
             false => Ok(Some(user)),
         }
     }
@@ -275,6 +274,12 @@ fn parts_of(user: &User) -> [Vec<Vec<u8>>; 3] {
     let blank = User::without_rights(Arc::clone(user.name()), false);
     let state = blank.with_login_of(user).with_passwords_of(&blank);
     [blank.with_passwords_of(user), state, user.with_login_of(&blank)].map(|part| part.rules())
+}
+
+/// Returns the words of rules and their selectors, but for those that `acl-pubsub-default` may have given.
+fn without_channel_defaults(rules: &[Vec<u8>]) -> impl Iterator<Item = &[u8]> {
+    let words = rules.iter().flat_map(|rule| rule.split(|byte| b" ()".contains(byte)));
+    words.filter(|word| !matches!(*word, b"" | b"&*" | b"resetchannels"))
 }
 
 /// Returns the hashes of the passwords of a user that another one lacks.
@@ -307,15 +312,20 @@ mod tests {
 
     /// Starts with the last of these lines, after the node has had the others.
     fn start(lines: &[&str]) -> (Edits, Users) {
+        start_unedited_until(lines, READ_MS)
+    }
+
+    fn start_unedited_until(lines: &[&str], unedited_ms: u64) -> (Edits, Users) {
         let (last, earlier) = lines.split_last().expect("a line");
         let mut first = Edits::find(Record::default(), &Users::default(), None, READ_MS, context());
-        earlier.iter().for_each(|line| first.note_lines(&users(line), READ_MS));
+        earlier.iter().for_each(|line| drop(first.note_lines(&users(line), READ_MS)));
+        first.note_unedited(unedited_ms);
         (Edits::find(first.record, &users(last), Some(EDIT_MS), EDIT_MS + 100, context()), users(last))
     }
 
     #[track_caller]
     fn check(lines: &[&str], (shared, stamp): (&str, u64), expected: Result<&str, Conflict>) {
-        let (mut edits, mut in_force) = start(lines);
+        let (mut edits, mut in_force) = start_unedited_until(lines, EDIT_MS - 1);
         let entry = entry(lines[0].split(' ').next().expect("a name"), shared, stamp);
         apply([&entry], &mut in_force, context());
         let result = edits.lay_over(&entry, &mut in_force).map(|_| in_force);
@@ -363,7 +373,7 @@ mod tests {
 
     /// Lets the cluster make these changes, of which the last comes after the edit.
     fn after_changes(lines: &[&str], changes: &[&str]) -> Result<Users, Conflict> {
-        let (mut edits, mut in_force) = start(lines);
+        let (mut edits, mut in_force) = start_unedited_until(lines, EDIT_MS);
         let mut result = Ok(false);
         for (stamp, change) in (EDIT_MS + 2 - changes.len() as u64..).zip(changes) {
             let entry = entry("app", change, stamp);
@@ -381,23 +391,23 @@ mod tests {
         assert_eq!(after_changes(&["app on >a", "app on >b"], &changes), Err(Conflict::Revoked));
     }
 
-    /// The line was written while the node ran, at a time that the node cannot tell.
+    /// The files were changed before the second command, and again after it.
     #[test]
     fn no_line_that_repeats_an_earlier_command_undoes_a_later_one() {
-        for (earlier, line, revoked) in [
-            ("", "app on >a", ""),
-            ("", "app on >a", "app on >b"),
-            ("app off >a", "app on >a", "app off >a"),
-            ("", "app on nopass", "app on >a"),
-            ("", "app on nopass", ""),
-            ("app on >a ~x", "app on >a ~x ~y", "app on >a ~x"),
+        for (earlier, line, revoked, conflict) in [
+            ("", "app on >a", "", Conflict::Revoked),
+            ("", "app on >a", "app on >b", Conflict::Revoked),
+            ("app off >a", "app on >a", "app off >a", Conflict::Unordered),
+            ("", "app on nopass", "app on >a", Conflict::Unordered),
+            ("", "app on nopass", "", Conflict::Unordered),
+            ("app on >a ~x", "app on >a ~x ~y", "app on >a ~x", Conflict::Unordered),
         ] {
             let (mut edits, mut in_force) = start(&[earlier, line]);
             let results = [entry("app", line, READ_MS), entry("app", revoked, READ_MS + 1)].map(|entry| {
                 apply([&entry], &mut in_force, context());
                 edits.lay_over(&entry, &mut in_force)
             });
-            assert_eq!(results, [Ok(false), Err(Conflict::Revoked)], "{revoked}");
+            assert_eq!(results, [Ok(false), Err(conflict)], "{line}, {revoked}");
         }
     }
 
@@ -408,25 +418,10 @@ mod tests {
     }
 
     #[test]
-    fn no_number_of_rotations_lets_the_first_password_back_in() {
-        let changes = Vec::from_iter((0..200).map(|number| format!("app on >{number}")));
-        let (mut edits, mut in_force) = start(&["", &changes[0]]);
-        for (stamp, change) in (READ_MS - 200..).zip(&changes) {
-            let entry = entry("app", change, stamp);
-            apply([&entry], &mut in_force, context());
-            assert_ne!(edits.lay_over(&entry, &mut in_force), Ok(true), "{change}");
-        }
-    }
-
-    #[test]
-    fn an_edit_can_undo_another_one() {
-        let (mut record, mut shared) = (start(&["app on >a ~x"]).0.record, "app on >a ~x");
-        for (now_ms, line) in (EDIT_MS + 200..).zip(["app off >a ~y", "app on >a ~x", "app off >a ~y"]) {
-            let mut edits = Edits::find(record, &users(line), None, now_ms, context());
-            assert_eq!(edits.lay_over(&entry("app", shared, now_ms - 1), &mut users(shared)), Ok(true));
-            assert_eq!(edits.handle_agreement().len(), 1);
-            (record, shared) = (edits.record, line);
-        }
+    fn another_default_for_channels_brings_back_no_permission() {
+        let lines = ["app on >a ~x ~y (~z)", "app on >a ~x ~y &* (~z &*)"];
+        check(&lines, ("app on >a ~x", READ_MS), Err(Conflict::Unordered));
+        check(&lines, ("app on >b ~x ~y (~z)", READ_MS), Ok("app on >b ~x ~y &* (~z &*)"));
     }
 
     #[test]

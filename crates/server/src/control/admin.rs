@@ -15,6 +15,7 @@
 
 mod drain;
 mod ending;
+mod files_read;
 mod indexes;
 mod ledger_driver;
 mod lockdown;
@@ -754,7 +755,7 @@ impl Admin {
     /// Runs CONFIG REWRITE. Fails if the node has no configuration file, or if the file cannot be read or written.
     async fn rewrite(&mut self, cx: &Ctx) -> Result<(), String> {
         let file = self.config_file.clone().ok_or("the server is running without a config file")?;
-        let config = self.config_to_rewrite()?;
+        let (config, name) = (self.config_to_rewrite()?, file.clone());
         let write = move || -> io::Result<Option<Config>> {
             let old = match std::fs::read(&file) {
                 Ok(old) => old,
@@ -772,10 +773,10 @@ impl Admin {
         };
         // The next start must not take the new lines for edits.
         if let Some(written) = cx.spawn_io(write).await.map_err(|error| error.to_string())? {
-            self.shared_settings.iter_mut().for_each(|shared| shared.note_rewrite(&written));
+            self.shared_settings.iter_mut().for_each(|shared| shared.note_rewrite(&name, &written));
             self.shared_users
                 .iter_mut()
-                .for_each(|shared| shared.note_rewrite(written.clone(), &self.filed_users));
+                .for_each(|shared| shared.note_rewrite(&name, written.clone(), &self.filed_users));
             drop(self.store_settings(cx).await);
             self.store_users(cx).await;
         }

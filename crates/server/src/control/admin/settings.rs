@@ -30,6 +30,7 @@ use runtime::clock::unix_ms;
 use runtime::control::Ctx;
 use std::collections::BTreeSet;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 /// The kind of the entries of directives. Their only word is the value.
@@ -115,16 +116,17 @@ impl SharedSettings {
         }))
     }
 
-    /// Notes that CONFIG REWRITE has written files that give this configuration.
-    pub(super) fn note_rewrite(&mut self, written: &Config) {
-        self.own.note_rewrite(written);
+    /// Notes that CONFIG REWRITE has written this file, and that the files give this configuration.
+    pub(super) fn note_rewrite(&mut self, file: &Path, written: &Config) {
+        self.own.note_rewrite(file, written);
+        self.own.look_at_files(self.exchange.ledger());
     }
 
     /// Puts changes of this node into the ledger, unless it is alone (rule 1).
     fn publish(&mut self, entries: &[Arc<Entry>]) {
         if !entries.is_empty() && !self.membership.is_some_and(Membership::is_alone) {
             self.exchange.publish(entries);
-            entries.iter().for_each(|entry| self.own.note_shared(entry));
+            self.own.look_at_files(self.exchange.ledger());
         }
     }
 }
@@ -173,8 +175,10 @@ impl Admin {
             Ok(contents) => shared.exchange.handle_message(from, contents),
             Err(damage) => return shared.driver.ignore(from, damage),
         };
+        if !changes.is_empty() {
+            shared.own.look_at_files(shared.exchange.ledger());
+        }
         for entry in &changes {
-            shared.own.note_shared(entry);
             match (directive_of(entry), shared.own.holding_against(entry)) {
                 (Some(id), Some(source)) => note_override(&self.config, id, entry, source),
                 (id, _) => shared.pending.extend(id),

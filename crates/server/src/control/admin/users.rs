@@ -8,6 +8,7 @@
 //!
 //! Not here: what is sent when, which change wins, and what an edit does (`acl::sharing`); what ACL LOAD keeps (`acl::Filed`).
 
+use super::files_read::FilesRead;
 use super::ledger_driver::LedgerDriver;
 use super::record_file::RecordFile;
 use super::Admin;
@@ -21,6 +22,7 @@ use config::Config;
 use runtime::clock::unix_ms;
 use runtime::control::{changed_ms, read_file, replace_secret_file, Ctx};
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 
 const TWO_PASSWORDS: &str =
@@ -40,6 +42,7 @@ pub struct SharedUsers {
     driver: LedgerDriver,
     edits: Edits,
     record_file: RecordFile,
+    files: FilesRead,
     /// What the configuration files and the command line give, as the node has last read or written them.
     configured: Config,
     /// Whether the node knows no other node and has no slots.
@@ -93,12 +96,23 @@ fn load_ledger(config: &mut Config) -> Result<SharedUsers, String> {
     let (configured, own) = (config.clone(), config.users().clone());
     let of_acl_file = config.aclfile().map_or(Some(0), |file| changed_ms(path(file)));
     let changed_ms = config.files_changed_ms().zip(of_acl_file).map(|(one, other)| one.max(other));
+    // An option may have been changed at any time up to this start.
+    let edited_ms = changed_ms.map(|ms| if config.has_users_in_options() { u64::MAX } else { ms });
     let changed_ms = changed_ms.filter(|_| !config.has_users_in_options());
     let (now_ms, context) = (ledger.next_stamp(unix_ms()), config.acl_context(acl_catalog()));
-    let edits = Edits::find(record.unwrap_or_default(), &own, changed_ms, now_ms, context);
-    let sharing = Sharing::new(ledger.clone());
-    let mut shared =
-        SharedUsers { sharing, driver, edits, record_file, configured, is_alone: false, knows_others: true };
+    let edits = Edits::find(record.unwrap_or_default(), &own, edited_ms, now_ms, context);
+    let (sharing, mut files) = (Sharing::new(ledger.clone()), FilesRead::new(config.files()));
+    config.aclfile().into_iter().for_each(|file| files.renew(path(file)));
+    let mut shared = SharedUsers {
+        sharing,
+        driver,
+        edits,
+        record_file,
+        files,
+        configured,
+        is_alone: false,
+        knows_others: true,
+    };
     apply(ledger.entries(), config, u64::MAX);
     for entry in ledger.entries() {
         let line = own.find(entry.name()).map(|(_, line)| line);
@@ -144,9 +158,23 @@ fn apply<'a>(
 
 impl SharedUsers {
     /// Notes that CONFIG REWRITE has written files that give this configuration.
-    pub(super) fn note_rewrite(&mut self, written: Config, filed: &Filed) {
-        self.edits.note_lines(&configured_users(&written, filed), unix_ms());
+    pub(super) fn note_rewrite(&mut self, file: &Path, written: Config, filed: &Filed) {
         self.configured = written;
+        self.note_file(file, filed);
+    }
+
+    /// Notes that the node has read or written this file, and has these users in its ACL file.
+    fn note_file(&mut self, file: &Path, filed: &Filed) {
+        self.edits.note_lines(&configured_users(&self.configured, filed), unix_ms());
+        self.files.renew(file);
+        self.look_at_files();
+    }
+
+    /// Notes it if no file has been edited by now, so that the next start can tell which edits are later than the ledger.
+    fn look_at_files(&mut self) {
+        if self.files.are_unchanged() {
+            self.edits.note_unedited_after(self.sharing.ledger().entries(), unix_ms());
+        }
     }
 
     /// Lays an edit over the user that the configuration has just got from this entry. Returns whether that changes the user.
@@ -169,9 +197,12 @@ impl SharedUsers {
                  To delete it, start with its line once more, send ACL DELUSER {name}, and then remove the line. To keep it without a line, delete {record}."
             ),
             Conflict::Revoked => format!(
-                "The edited configuration gives the user '{name}' a password, a state or permissions that the cluster has revoked \
-                 (acl-cluster). Give the line what ACL LIST shows on another node, or something new. Only ACL SETUSER brings back what \
-                 was revoked."
+                "The edited configuration has a password of the user '{name}' that the cluster has revoked (acl-cluster). \
+                 Give the line the present password or a new one. Only ACL SETUSER brings back what was revoked."
+            ),
+            Conflict::Unordered => format!(
+                "The line of the user '{name}' was edited, and the cluster has changed the same part of it, perhaps later (acl-cluster). \
+                 Give the line what ACL LIST shows on another node, or send the edit there by ACL SETUSER."
             ),
             Conflict::Undated => format!(
                 "The cluster's user '{name}' takes a password that the configuration does not (acl-cluster), and without {record} it \
@@ -240,7 +271,7 @@ impl Admin {
             tracing::warn!("{TWO_PASSWORDS}. The node may not start with both: remove 'requirepass', as CONFIG REWRITE does");
         }
         if let Some(shared) = &mut self.shared_users {
-            shared.edits.note_lines(&configured_users(&shared.configured, &filed), unix_ms());
+            shared.note_file(path(self.config.aclfile().unwrap_or_default()), &filed);
         }
         self.filed_users = filed;
     }
@@ -284,6 +315,7 @@ impl Admin {
         for entry in names.iter().filter_map(|name| shared.sharing.ledger().find(sharing::USER, name)) {
             shared.edits.note_shared(entry, after);
         }
+        shared.look_at_files();
         if !is_load {
             shared.edits.handle_command(names);
         }
@@ -301,6 +333,7 @@ impl Admin {
             Ok(changes) => {
                 tracing::info!("Node {from} has sent changes of {} users", changes.len());
                 shared.sharing.take_warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
+                shared.look_at_files();
                 let mut config = Config::clone(&self.config);
                 apply(changes.iter(), &mut config, self.facts.start.started_ms);
                 for entry in &changes {
