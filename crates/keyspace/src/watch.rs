@@ -435,6 +435,18 @@ mod tests {
     }
 
     #[test]
+    fn the_watchers_of_a_slot_that_returns_join_those_that_are_there() {
+        let (mut watch, marks) = (Watch::default(), [(); 2].map(|()| Mark::default()));
+        watch.add(0, SLOT, b"k", false, &marks[0]);
+        let interest = watch.leave(SLOT);
+        watch.add(0, SLOT, b"k", false, &marks[1]);
+        watch.join(SLOT, interest);
+        assert_eq!(watch.watching, 2);
+        watch.note(0, SLOT, b"k", false);
+        assert!(marks.iter().all(Mark::is_set));
+    }
+
+    #[test]
     #[cfg_attr(miri, ignore = "it takes its many keys, and nothing unsafe")]
     fn the_watchers_of_a_client_that_has_left_are_forgotten_in_ticks() {
         let (mut watch, stays, leaves) = (Watch::default(), Mark::default(), Mark::default());

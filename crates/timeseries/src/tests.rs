@@ -128,6 +128,24 @@ fn load(format: Format, fields: Vec<ReadField>) -> Result<Extension, Invalid> {
 }
 
 #[test]
+fn twa_of_a_file_without_notes_begins_at_the_sample_that_has_expired() {
+    let mut series = filled(Aggregator::Twa, (48, 20_000), 1, |_| 0.0);
+    [DAY + 1000, DAY + 2000].into_iter().for_each(|time| add(&mut series, time, 8.0));
+    let without_notes = |field| match field {
+        ReadField::Bytes(bytes) if bytes.starts_with(b"rule note") => ReadField::Bytes(Vec::new()),
+        other => other,
+    };
+    let fields = fields_of(&series).into_iter().map(without_notes).collect();
+    let mut loaded = load(series.format(), fields).expect("a series");
+    let loaded = loaded.downcast_mut::<Series>().expect("a series");
+    let after_late_sample = |series: &mut Series| {
+        add(series, DAY + 1500, 2.0);
+        series.latest_for(b"d").expect("an open bucket")
+    };
+    assert_eq!(after_late_sample(loaded), after_late_sample(&mut series));
+}
+
+#[test]
 fn damaged_fields_are_refused_or_make_a_series_that_works() {
     let mut series = filled(Aggregator::Twa, (48, 20_000), 60, |second| second as f64 / 3.0);
     series.set_labels([(b"a"[..].into(), b"b"[..].into())].into());

@@ -3,6 +3,7 @@
 //! The case file `transactions.txt` has the replies of single commands.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use ringslot_tests::pair::Pair;
 use ringslot_tests::random::Random;
@@ -10,6 +11,7 @@ use ringslot_tests::reply::{encode, quoted, Value};
 use ringslot_tests::script::Script;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::together;
+use ringslot_tests::values::args;
 
 /// Returns a random command whose reply and effect depend on the data alone.
 fn command(random: &mut Random) -> Vec<String> {
@@ -247,4 +249,33 @@ fn a_refused_transaction_runs_none_of_its_commands() {
         assert!(matches!(&replies[3], Value::Error(text) if text.starts_with("EXECABORT ")), "{replies:?}");
         assert_eq!(replies[4].text(), "100", "EXEC has ended the transaction, which did nothing");
     }
+}
+
+#[test]
+fn a_watched_key_that_expires_counts_as_changed_unless_it_had_expired_before() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client();
+    client.call(&["DEBUG", "SET-ACTIVE-EXPIRE", "0"]).ok();
+    for (steps, commits) in [
+        ("SET k 1 PX 1; wait; WATCH k", true),
+        ("SET k 1 PX 1; wait; WATCH k; GET k", true),
+        ("SET k 1 PX 1; wait; WATCH k; SET k 2", false),
+        ("SET k 1 PX 1; wait; WATCH k; SWAPDB 0 1", true),
+        ("SELECT 1; SET k 1 PX 1; SELECT 0; wait; WATCH k; SWAPDB 0 1", true),
+        ("SELECT 1; SET k 1; SELECT 0; WATCH k; SWAPDB 0 1", false),
+    ] {
+        for step in ["FLUSHALL"].into_iter().chain(steps.split("; ")) {
+            match step {
+                "wait" => std::thread::sleep(Duration::from_millis(20)),
+                _ => assert!(!client.call(&args(step)).is_error(), "{step}"),
+            }
+        }
+        let reply = client.pipeline(&["MULTI", "PING", "EXEC"].map(args)).remove(2);
+        assert_eq!(matches!(reply, Value::Array(_)), commits, "{steps}");
+    }
+    // The key has to be alive behind WATCH.
+    let watch = ["UNWATCH", "SET k 1 PX 100", "WATCH k", "EXISTS k"].map(args);
+    while client.pipeline(&watch)[3] != Value::Integer(1) {}
+    std::thread::sleep(Duration::from_millis(120));
+    assert!(!matches!(client.pipeline(&["MULTI", "PING", "EXEC"].map(args))[2], Value::Array(_)));
 }

@@ -270,6 +270,20 @@ mod tests {
     }
 
     #[test]
+    fn hexadecimal_scores_are_rounded_to_the_nearest_and_refused_out_of_range() {
+        let texts = [
+            "0x0",
+            "0x10000000000000800",
+            "0x10000000000008000",
+            "0x100000000000008001",
+            "0x1p2000",
+            "0x1p-2000",
+        ];
+        let scores = [0.0, 2f64.powi(64), 2f64.powi(64) + 32768.0, 2f64.powi(68) + 65536.0].map(Some);
+        assert_eq!(texts.map(|text| parse(text.as_bytes()))[..], [&scores[..], &[None; 2]].concat());
+    }
+
+    #[test]
     fn scores_are_written_as_redis_7_2_writes_them() {
         for (score, expected) in [
             (0.0, "0"),

@@ -327,3 +327,20 @@ fn the_record_of_a_member_is_prefetched() {
     }
     assert!(fetched(&set).len() >= without + 20, "each record has an address of its own");
 }
+
+/// The fuzzer's sets have two levels of inner nodes at most.
+#[test]
+#[cfg_attr(miri, ignore = "it takes its many members, and nothing unsafe")]
+fn a_set_with_three_levels_of_inner_nodes_shrinks_in_order() {
+    const COUNT: usize = 200_000;
+    let (mut set, member) = (SortedSet::new(), |number: usize| format!("{number:060}").into_bytes());
+    for number in (0..COUNT).map(|number| number * 7919 % COUNT) {
+        set.add(&member(number), (number / 3) as f64, Conditions::default(), &LIMITS).unwrap();
+    }
+    for step in [2, 8, 32, 128, 4096] {
+        (0..COUNT).filter(|number| number % step != 0).for_each(|number| _ = set.remove(&member(number)));
+        set.as_ref().check_invariants();
+        let expected = (0..COUNT).step_by(step).map(|number| (member(number), (number / 3) as f64));
+        assert!(elements(&set).into_iter().eq(expected), "each {step}th");
+    }
+}

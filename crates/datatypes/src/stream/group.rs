@@ -24,7 +24,6 @@ use super::id_map::{IdMap, Pairs};
 use super::idle::{Idle, Place};
 use crate::footprint::{of_shared, of_tree};
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::sync::Arc;
 
 /// The name of the consumer that has the released entries. It stands in files, and must never change.
@@ -236,13 +235,6 @@ impl Group {
     /// Returns all consumers in the order of their names.
     pub fn consumers(&self) -> impl ExactSizeIterator<Item = (ConsumerId, &Consumer)> {
         self.names.values().map(|id| (*id, &self.consumers[id]))
-    }
-
-    /// Returns the consumers behind a name, in the order of their names. Writing a payload in steps goes
-    /// on there.
-    pub fn consumers_after(&self, name: &[u8]) -> impl Iterator<Item = (ConsumerId, &Consumer)> {
-        let names = self.names.range::<[u8], _>((Bound::Excluded(name), Bound::Unbounded));
-        names.map(|(_, id)| (*id, &self.consumers[id]))
     }
 
     /// Returns the consumer with this name.
