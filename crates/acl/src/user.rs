@@ -82,6 +82,21 @@ impl User {
         }
     }
 
+    /// Returns this user without the passwords that `before` has and `after` lacks.
+    pub(crate) fn without_passwords_removed(&self, before: &User, after: &User) -> User {
+        let mut user = self.clone();
+        user.passwords.retain(|hash| !before.passwords.contains(hash) || after.passwords.contains(hash));
+        user
+    }
+
+    /// Does the same, and adds those that only `after` has.
+    pub(crate) fn with_passwords_edited(&self, before: &User, after: &User) -> User {
+        let mut user = self.without_passwords_removed(before, after);
+        let is_new = |hash: &&Hash| !before.passwords.contains(hash) && !self.passwords.contains(hash);
+        user.passwords.extend(after.passwords.iter().filter(is_new));
+        user
+    }
+
     /// Returns this user with the passwords of another one, and on or off as that one is.
     pub(crate) fn with_login_of(&self, other: &User) -> User {
         User { is_on: other.is_on, ..self.with_passwords_of(other) }

@@ -122,7 +122,7 @@ impl Record {
         let names: Vec<Vec<u8>> = other.chain(removed.map(|old| old.name())).map(<[u8]>::to_vec).collect();
         let entries: Vec<Arc<Entry>> =
             names.iter().map(|name| Entry::new(kind, date, name, lines.get(name).cloned())).collect();
-        if !names.is_empty() || self.find(READ, kind.as_bytes()).is_none() {
+        if self.find(READ, kind.as_bytes()).is_none() {
             self.note_unedited(kind, now_ms);
         }
         self.0.put(&entries);
@@ -152,6 +152,7 @@ mod tests {
         let edited = lines(&[("hz", "10"), ("maxmemory", "5"), ("timeout", "2")]);
         assert_eq!(record.replace("line", &edited, 15, 20), [&b"maxmemory"[..], b"timeout", b"save"]);
         assert!(record.replace("line", &edited, 25, 30).is_empty());
+        [20, 19].into_iter().for_each(|ms| record.note_unedited("line", ms));
 
         let sample = include_bytes!("../samples/record-1");
         assert_eq!((&record.to_text()[..], Record::from_text(sample)), (&sample[..], Ok(record.clone())));

@@ -238,16 +238,21 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
 /// The files and the standard input of this machine.
 #[derive(Default)]
 struct Machine {
-    /// The files that were read, each with the time of its last change.
+    /// The files that were read and the directories that were searched, each with the time of its last change.
     files: Vec<(PathBuf, u64)>,
 }
 
 impl Machine {
     fn read(&mut self, file: &Path) -> Result<Vec<u8>, String> {
         let text = std::fs::read(file).map_err(|error| reason(&error))?;
+        self.note(file)?;
+        Ok(text)
+    }
+
+    fn note(&mut self, file: &Path) -> Result<(), String> {
         let changed_ms = runtime::control::changed_ms(file).unwrap_or(u64::MAX);
         self.files.push((std::path::absolute(file).map_err(|error| reason(&error))?, changed_ms));
-        Ok(text)
+        Ok(())
     }
 }
 
@@ -269,6 +274,9 @@ impl Sources for Machine {
         if !is_pattern(name.as_os_str()) {
             return self.read(name);
         }
+        // A file that comes or goes changes its directory.
+        let directories = matching_files(&Path::new(".").join(name).with_file_name(""));
+        directories.iter().filter(|it| it.is_dir()).try_for_each(|directory| self.note(directory))?;
         let mut text = Vec::new();
         for file in matching_files(name) {
             text.extend(self.read(&file).map_err(|why| format!("{}: {why}", file.display()))?);

@@ -226,6 +226,19 @@ fn a_line_that_repeats_an_earlier_command_brings_back_no_permission() {
 }
 
 #[test]
+fn a_new_included_file_does_not_undo_a_later_command() {
+    let included = TempDir::new("included");
+    let pattern = format!("{}/*.conf", included.path().display());
+    let server = node().with("include", &pattern).in_config_file().start();
+    nodes::own_all_slots(&server);
+    say(&mut server.client(), "ACL SETUSER app on >pw ~pay:*").ok();
+    fs::write(included.path().join("app.conf"), "user app on >pw ~pay:*\n").expect("written");
+    say(&mut server.client(), "ACL SETUSER app off").ok();
+    fs::write(included.path().join("other.conf"), "timeout 300\n").expect("written");
+    assert!(server.stop().refusal().contains("perhaps later"));
+}
+
+#[test]
 fn a_changed_option_changes_a_shared_password() {
     let server = node().with("requirepass", "old").start();
     for line in ["CLUSTER ADDSLOTSRANGE 0 16383", "ACL SETUSER default"] {

@@ -6,11 +6,13 @@
 //!
 //! 1. A user has three parts: its passwords, `on` or `off`, and its permissions. An edit changes only the parts that differ from the
 //!    earlier line, so the outdated rest of a line undoes no command.
-//! 2. If a command has changed the same part after the edit, the command holds, unless it has left a password that the edit removes.
+//! 2. If a command has changed the same part after the edit, the command holds. If it has left a password that the edit removes, the
+//!    edit's removals and additions are made on top.
 //! 3. No edit opens `default` to clients without a password, because one forgotten line would open the cluster.
 //! 4. What may as well be an accident is a [`Conflict`], which stops the start.
 //! 5. An edit waits for the other nodes, which may have changed its user while this node was down. The record waits, too, so that
 //!    the next start finds the edit again.
+//! 6. What another `acl-pubsub-default` makes of a line is no edit.
 
 use super::entries::{made_ms, USER};
 use crate::{Context, User, Users, DEFAULT};
@@ -22,6 +24,8 @@ use std::sync::Arc;
 const RULES: &str = "rules";
 /// The kind of the record's lists of passwords that a user's line has lost, or that the cluster has given it. The newest hash is the first.
 const FORMER: &str = "former";
+/// The kind of the record's line that has the `acl-pubsub-default` under which the lines were read.
+const CHANNELS: &str = "channels";
 /// The kinds of the record's lines that have the three parts of a shared user, each with the date of its last change.
 /// That is 0 while the cluster has only had what the line says.
 const PARTS: [&str; 3] = ["passwords", "state", "permissions"];
@@ -77,15 +81,32 @@ impl Edits {
         let mut edits =
             Edits { record, pending: BTreeMap::new(), span, lines: Users::default(), ledger_digest: 0 };
         let context = Context { keeps_unknown_names: true, ..context };
+        let has_other_channels = edits.note_channels(context.all_channels);
         for name in edits.note_lines(configured, now_ms).into_iter().filter(|_| span.is_some()) {
             let rules = earlier.find(RULES, &name).and_then(Entry::words);
             let before =
                 rules.and_then(|rules| User::new(&name, context).ok()?.with_rules(rules, context).ok());
             let after = configured.find(&name).map(|(_, user)| user.clone());
+            let before = match (before, &after) {
+                (Some(before), Some(after))
+                    if has_other_channels && differ_only_in_channels(&before, after) =>
+                {
+                    Some(after.with_login_of(&before))
+                }
+                (before, _) => before,
+            };
             edits.pending.insert(name.into(), Edit { before, after, is_ahead: false, has_conflict: false });
         }
         edits.note_unedited(now_ms);
         edits
+    }
+
+    /// Notes under which `acl-pubsub-default` the lines are read (rule 6). Returns whether that is another one than before.
+    pub fn note_channels(&mut self, all_channels: bool) -> bool {
+        let words = vec![all_channels.to_string().into_bytes()];
+        let differs = self.record.find(CHANNELS, b"all").is_some_and(|line| line.words() != Some(&words[..]));
+        self.record.add(CHANNELS, Lines::from([(b"all".to_vec(), words)]), 0);
+        differs
     }
 
     /// Notes that the files were unchanged when the cluster had made these changes. So each edit that follows is later than they.
@@ -112,7 +133,7 @@ impl Edits {
     }
 
     /// Lays an edit over the user that `users` have just got from this entry. Returns whether that changes the user. After a conflict
-    /// the user is gone from this node.
+    /// this node has the cluster's user, but for what the edit takes away: passwords, or the whole line.
     pub fn lay_over(&mut self, entry: &Entry, users: &mut Users) -> Result<bool, Conflict> {
         let name = entry.name();
         self.note_shared(entry, users);
@@ -125,6 +146,10 @@ impl Edits {
         (edit.has_conflict, edit.is_ahead) = (merged.is_err(), false);
         if edit.has_conflict {
             users.remove(name);
+            if let (Some(shared), Some(line)) = (&shared, &edit.after) {
+                let _ =
+                    users.put(shared.without_passwords_removed(edit.before.as_ref().unwrap_or(line), line));
+            }
         }
         if let Some(user) = merged?.filter(|user| Some(user) != shared.as_ref()) {
             edit.is_ahead = users.put(user).is_ok();
@@ -235,12 +260,16 @@ impl Edit {
                     && lacking(line, shared).iter().all(|hash| revoked.contains(hash))
                     && line.takes_any_password() == shared.takes_any_password();
                 let [passwords, state, permissions] = [
-                    (takes(later[0], User::has_passwords_of) || is_left) && !is_done,
+                    takes(later[0], User::has_passwords_of) && !is_done,
                     takes(later[1], |one, other| one.is_on() == other.is_on()),
                     takes(later[2], |one, other| one.with_login_of(other) == *other),
                 ]
                 .map(|is_taken| if is_taken { line } else { shared });
-                permissions.with_login_of(state).with_passwords_of(passwords)
+                let user = permissions.with_login_of(state).with_passwords_of(passwords);
+                match self.before.as_ref().filter(|_| is_left && later[0] == Later::Change) {
+                    Some(before) => user.with_passwords_edited(before, line),
+                    None => user,
+                }
             }
         };
         let is_open = |user: &User| user.is_on() && user.takes_any_password();
@@ -255,14 +284,7 @@ impl Edit {
             return Err(Conflict::Revoked);
         }
         let (parts, present) = (parts_of(&user), shared.map(parts_of).unwrap_or_default());
-        let mut is_doubted = later.map(|later| later == Later::Unknown);
-        // Such a line may have changed only by `acl-pubsub-default`, and its outdated rest must undo no command.
-        is_doubted[2] |= self.before.as_ref().map(parts_of).is_some_and(|[.., before]| {
-            shared.is_some()
-                && before != present[2]
-                && without_channel_defaults(&before).eq(without_channel_defaults(&parts[2]))
-        });
-        match (0..PARTS.len()).any(|part| is_doubted[part] && parts[part] != present[part]) {
+        match (0..PARTS.len()).any(|part| later[part] == Later::Unknown && parts[part] != present[part]) {
             true => Err(Conflict::Unordered),
             false => Ok(Some(user)),
         }
@@ -276,10 +298,16 @@ fn parts_of(user: &User) -> [Vec<Vec<u8>>; 3] {
     [blank.with_passwords_of(user), state, user.with_login_of(&blank)].map(|part| part.rules())
 }
 
-/// Returns the words of rules and their selectors, but for those that `acl-pubsub-default` may have given.
-fn without_channel_defaults(rules: &[Vec<u8>]) -> impl Iterator<Item = &[u8]> {
-    let words = rules.iter().flat_map(|rule| rule.split(|byte| b" ()".contains(byte)));
-    words.filter(|word| !matches!(*word, b"" | b"&*" | b"resetchannels"))
+/// Returns whether two users have the same permissions, but for the words that `acl-pubsub-default` gives them and their selectors.
+fn differ_only_in_channels(one: &User, other: &User) -> bool {
+    let words = |user: &User| {
+        let [.., rules] = parts_of(user);
+        let words = rules.iter().flat_map(|rule| rule.split(|byte| b" ()".contains(byte)));
+        Vec::from_iter(
+            words.filter(|word| !matches!(*word, b"" | b"&*" | b"resetchannels")).map(<[u8]>::to_vec),
+        )
+    };
+    words(one) == words(other)
 }
 
 /// Returns the hashes of the passwords of a user that another one lacks.
@@ -338,7 +366,6 @@ mod tests {
             check(&["app on >a ~x", "app on >b ~x"], ("app on >a ~x ~y", stamp), Ok("app on >b ~x ~y"));
             check(&["app on >a ~x", "app on >a ~y"], ("app off >c ~x", stamp), Ok("app off >c ~y"));
             check(&["app on >a", "app off >a"], ("app on >c ~x", stamp), Ok("app off >c ~x"));
-            check(&["app on >a", "app on >b"], ("app on >a >c", stamp), Ok("app on >b"));
             check(&["app on >a", "app on >a"], ("app on >c", stamp), Ok("app on >c"));
             check(&["app on >a", "app on >a ~x"], ("", stamp), Ok(""));
         }
@@ -418,10 +445,32 @@ mod tests {
     }
 
     #[test]
-    fn another_default_for_channels_brings_back_no_permission() {
-        let lines = ["app on >a ~x ~y (~z)", "app on >a ~x ~y &* (~z &*)"];
-        check(&lines, ("app on >a ~x", READ_MS), Err(Conflict::Unordered));
-        check(&lines, ("app on >b ~x ~y (~z)", READ_MS), Ok("app on >b ~x ~y &* (~z &*)"));
+    fn another_default_for_channels_is_no_edit() {
+        let (mut edits, _) = start(&["app on >a ~x ~y (~z)"]);
+        edits.note_channels(true);
+        let line = users("app on >b ~x ~y &* (~z &*)");
+        let mut edits = Edits::find(edits.record, &line, None, EDIT_MS + 200, context());
+        let mut in_force = users("app on >a ~x");
+        assert_eq!(edits.lay_over(&entry("app", "app on >a ~x", READ_MS), &mut in_force), Ok(true));
+        assert_eq!(in_force, users("app on >b ~x"));
+    }
+
+    #[test]
+    fn a_later_command_keeps_its_password_beside_an_edit_that_replaces_another() {
+        let lines = ["app on >a", "app on >b"];
+        check(&lines, ("app on >a >c", EDIT_MS - 1), Ok("app on >b"));
+        check(&lines, ("app on >a >c", EDIT_MS + 1), Ok("app on >c >b"));
+    }
+
+    #[test]
+    fn after_a_conflict_the_user_is_as_shared_but_for_the_removed_password() {
+        let ((mut edits, _), shared) = (start(&["app on >a ~x", "app on >b ~y"]), "app on >a >c ~z");
+        let mut in_force = users(shared);
+        assert_eq!(
+            edits.lay_over(&entry("app", shared, READ_MS + 1), &mut in_force),
+            Err(Conflict::Unordered)
+        );
+        assert_eq!(in_force, users("app on >c ~z"));
     }
 
     #[test]

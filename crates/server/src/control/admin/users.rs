@@ -202,7 +202,7 @@ impl SharedUsers {
             ),
             Conflict::Unordered => format!(
                 "The line of the user '{name}' was edited, and the cluster has changed the same part of it, perhaps later (acl-cluster). \
-                 Give the line what ACL LIST shows on another node, or send the edit there by ACL SETUSER."
+                 Delete {record} and start: the user is then as the cluster has it. Send your edit by ACL SETUSER."
             ),
             Conflict::Undated => format!(
                 "The cluster's user '{name}' takes a password that the configuration does not (acl-cluster), and without {record} it \
@@ -271,6 +271,7 @@ impl Admin {
             tracing::warn!("{TWO_PASSWORDS}. The node may not start with both: remove 'requirepass', as CONFIG REWRITE does");
         }
         if let Some(shared) = &mut self.shared_users {
+            shared.edits.note_channels(self.config.acl_context(acl_catalog()).all_channels);
             shared.note_file(path(self.config.aclfile().unwrap_or_default()), &filed);
         }
         self.filed_users = filed;
@@ -339,7 +340,7 @@ impl Admin {
                 for entry in &changes {
                     if let Err(why) = shared.lay_edit_over(entry, &mut config) {
                         tracing::error!(
-                            "{why} Until then this node lacks the user, and will not start again."
+                            "{why} Until then the edit is not in force, and this node will not start again."
                         );
                     }
                 }
