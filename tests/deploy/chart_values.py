@@ -77,16 +77,72 @@ def check_the_admin_port_is_off_unless_asked_for() -> None:
         assert (("ServiceMonitor", NAME) in objects) == has_monitor, values
 
 
-def check_sync_commit_is_off_unless_asked_for() -> None:
-    for values, lines in [
-        ([], []),
-        (["syncCommit=null"], []),
-        (["syncCommit.enabled=true", "syncCommit.minReplicas=1"], ["sync-commit yes", "min-sync-replicas 1"]),
+def rules(text: str) -> dict[str, str]:
+    """Returns the directives of a configuration that bear on failover and durability, without those that repeat a default."""
+    found = dict(re.findall(r"(?m)^((?:append|sync-|min-|replica-|aof-|cluster-)\S*) (.*)", text))
+    of_the_place = r"cluster-(join|announce-.*|preferred-.*|secret|replicas-vote)"
+    return {
+        name: value
+        for name, value in found.items()
+        if not re.fullmatch(of_the_place, name) and (name, value) != ("min-sync-replicas", "0")
+    }
+
+
+def rules_of_chart(values: list[str], chart: Path = CHART) -> dict[str, str]:
+    objects = render(values, chart)
+    (container,) = objects["StatefulSet", NAME]["spec"]["template"]["spec"]["containers"]
+    (defaults,) = (one["value"] for one in container["env"] if one["name"] == "RINGSLOT_DEFAULTS")
+    return rules(defaults + "\n" + objects["ConfigMap", NAME]["data"]["ringslot.conf"])
+
+
+def durability(values: list[str], chart: Path = CHART) -> list[str | None]:
+    found = rules_of_chart(values, chart)
+    return [found.get(name) for name in ["sync-commit", "min-sync-replicas", "appendfsync", "cluster-stale-failover"]]
+
+
+def check_a_new_installation_has_the_rules_of_init(program: Path) -> None:
+    # A rollout restarts pods whatever their state is, so it needs this rule where no in-sync set protects the data.
+    for_rollouts = {"cluster-stale-failover": "no"}
+    for values, of_init, more in [
+        ([], "--shards 3", {}),
+        (["syncCommit=null"], "--shards 3", {}),
+        (["replicasPerShard=2"], "--shards 3 --replicas 2", {}),
+        (["oneAddress=true"], "--one-address d", {}),
+        (["durable=false"], "--shards 3 --no-sync-commit", for_rollouts),
+        (["oneAddress=true", "syncCommit.enabled=false"], "--one-address d --no-sync-commit", for_rollouts),
     ]:
-        configuration = render(values)["ConfigMap", NAME]["data"]["ringslot.conf"].splitlines()
-        assert [line for line in configuration if line.startswith(("sync-", "min-sync-"))] == lines, values
-    too_many = options(["syncCommit.enabled=true", "syncCommit.minReplicas=2"])
-    assert "no shard could serve" in failure_of(HELM, "template", CHART, *too_many)
+        folder = Path(tempfile.mkdtemp(dir=WORK)) / "new"
+        run(program, "init", "--hosts", "a,b,c", "--to", folder, *of_init.split())
+        assert rules_of_chart(values) == rules(min(folder.glob("hosts/a/*.conf")).read_text()) | more, values
+    for values, wanted in [
+        (["persistence.enabled=false"], [None, None, None, "no"]),
+        (["replicasPerShard=0"], [None, None, "always", "no"]),
+        (["syncCommit.minReplicas=1"], ["yes", "1", "always", None]),
+        (["oneAddress=true", "syncCommit.minReplicas=0"], ["yes", None, "always", None]),
+    ]:
+        assert durability(values) == wanted, values
+    assert "no shard could serve" in failure_of(HELM, "template", CHART, "--set=syncCommit.minReplicas=2")
+    for other in ["persistence.enabled=false", "syncCommit.enabled=false"]:
+        assert "durable=true needs" in failure_of(HELM, "template", CHART, *options(["durable=true", other]))
+
+
+def check_a_running_installation_keeps_its_rules() -> None:
+    lookup, upgrade = 'lookup "v1" "ConfigMap" .Release.Namespace $name', ["--is-upgrade", "oneAddress=true"]
+    strict, lax = ["yes", "1", "always", None], [None, None, None, "no"]
+    for at_first, wanted in [([], strict), (["durable=false"], lax)]:
+        running = render(["oneAddress=true", *at_first])["ConfigMap", NAME]
+        copy = chart_that_finds(lookup, running)
+        assert durability(upgrade, copy) == wanted and render(upgrade, copy)["ConfigMap", NAME] == running, at_first
+    del running["data"]["durable"]
+    of_older_chart = chart_that_finds(lookup, running)
+    for values, wanted in [
+        ([], lax),
+        (["syncCommit.enabled=true"], ["yes", None, None, "no"]),
+        # What --reuse-values brings.
+        (["syncCommit.enabled=false", "syncCommit.minReplicas=0"], lax),
+        (["durable=true"], strict),
+    ]:
+        assert durability([*upgrade, *values], of_older_chart) == wanted, values
 
 
 def check_compression_is_off_unless_asked_for() -> None:
@@ -166,7 +222,7 @@ def check_newer_directives_stay_out_of_the_file() -> None:
         (["persistence.enabled=false"], [*usual, "cluster-replace-lost-shards yes"], 86520),
         (["maxmemoryPercent=75", "resources.limits.memory=1Gi"], [*usual, "maxmemory 75%"], 86520),
     ]:
-        objects = render(values)
+        objects = render(["durable=false", *values])
         pod = objects["StatefulSet", NAME]["spec"]["template"]["spec"]
         (defaults,) = (one["value"] for one in pod["containers"][0]["env"] if one["name"] == "RINGSLOT_DEFAULTS")
         assert (defaults.splitlines(), pod["terminationGracePeriodSeconds"]) == (lines, grace_s), values
@@ -198,7 +254,8 @@ def test(program: Path) -> None:
     check_one_address()
     check_one_value_adds_backups()
     check_the_admin_port_is_off_unless_asked_for()
-    check_sync_commit_is_off_unless_asked_for()
+    check_a_new_installation_has_the_rules_of_init(program)
+    check_a_running_installation_keeps_its_rules()
     check_compression_is_off_unless_asked_for()
     check_an_upgrade_keeps_the_secrets()
     check_growing_and_shrinking()

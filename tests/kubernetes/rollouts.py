@@ -48,7 +48,7 @@ def pod_down_without_volumes(release: Release) -> None:
 
 def pod_down_and_wrong_image(release: Release) -> None:
     """The primary would not come back, and its replica returns with old data."""
-    release.install()
+    release.install("durable=false")
     last, partner = lose_partner_of_last_pod(release)
     release.await_not_ready(partner)
     assert f"The pod {partner.name} is not ready" in release.refusal("image.tag=missing")
@@ -62,7 +62,7 @@ def pod_down_and_wrong_image(release: Release) -> None:
 
 def typing_error(release: Release) -> None:
     """A wrong directive keeps a replica down, and then its primary. After the repair, the replica is back first."""
-    release.install()
+    release.install("durable=false")
     last = release.pods[-1]
     primary = release.partner(last)
     release.upgrade("config=maxmemroy 1gb", wait=False)
@@ -80,7 +80,7 @@ def typing_error(release: Release) -> None:
 
 def last_copy_stopped_by_force(release: Release) -> None:
     """An operator ends the wait. The former primary is back first, with old data, and waits for its successor."""
-    release.install()
+    release.install("durable=false")
     release.promote(release.partner(release.pods[-1]))
     last, partner = lose_partner_of_last_pod(release)
     release.restart()

@@ -20,6 +20,8 @@ def from_released_chart(release: Release) -> None:
     release.helm("upgrade", RELEASE, release.chart, "--set=image.tag=new", *WAIT)
     release.settle()
     assert not before & release.uids()
+    for name, value in [("sync-commit", "no"), ("appendfsync", "everysec")]:
+        assert release.client.ask(release.pods[0], "CONFIG GET", name) == {name: value}, "the release keeps its rules"
     release.helm("rollback", RELEASE, "1", *WAIT)
     release.settle()
 

@@ -57,7 +57,7 @@ pub struct Options {
     /// The remote of rclone to which the daily backups are copied, such as s3://backups/production
     #[arg(long, value_name = "REMOTE", value_parser = backups::remote)]
     backup_to: Option<String>,
-    /// Do not wait for the replicas: writes are quicker, and a failover can lose the last ones
+    /// Do not wait for the replicas and the disk: writes are quicker, and a failover or a power loss can lose the last ones
     #[arg(long)]
     no_sync_commit: bool,
     /// The memory limit of each node, such as 4gb or 50% [default: 70% of a host, divided among its nodes]

@@ -18,13 +18,20 @@ replicasPerShard: 1
 # Lower numbers delete no pod. After a drain, lower this number of pods, by one in each upgrade. With 0, it follows from the above.
 pods: 0
 
-syncCommit:
-  # Replies wait for the replicas, so that no failover loses an acknowledged write. docs/manual/sync-commit.md has the cost.
-  # To end the mode, set this to false, and then send CLUSTER SYNC OFF to each primary.
-  enabled: false
+# With true, neither a failover nor a power loss loses an acknowledged write. The nodes get what `ringslot init` writes: sync commit,
+# `appendfsync always`, and `min-sync-replicas 1` if a shard has two replicas. docs/manual/sync-commit.md has the cost.
+# Unless you set it, it is true for a new installation that has volumes, and an upgrade keeps what the release has.
+# `helm template` and Argo CD take every release for a new one.
+# durable: true
+
+# These override parts of `durable`.
+syncCommit: {}
+  # Whether replies wait for the replicas. With false, they do not wait for an fsync either.
+  # To end the mode in a running cluster, also send CLUSTER SYNC OFF to each primary.
+  # enabled: true
   # A shard refuses clients while fewer of its replicas are in sync. With 1, they are refused during each restart of a pod, unless
   # replicasPerShard is 2 or more.
-  minReplicas: 0
+  # minReplicas: 1
 
 # Values that are seldom used are compressed in memory. docs/manual/compression.md has the gain and the cost.
 compression: false

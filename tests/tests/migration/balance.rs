@@ -263,6 +263,30 @@ fn a_cluster_with_sync_commit_grows_and_shrinks() {
 }
 
 #[test]
+fn a_shard_is_not_founded_without_the_replica_that_its_writes_need() {
+    let with_shards = |shards| {
+        let setup = node(&Program::subject()).with("sync-commit", "yes").with("min-sync-replicas", "1");
+        setup.with("cluster-shards", shards)
+    };
+    let mut servers = vec![with_shards("1").start()];
+    let seed = address(&servers[0]);
+    let joining = |shards| with_shards(shards).with("cluster-join", &seed).start();
+    servers.push(joining("1"));
+    await_shards(&servers, 1);
+    await_in_sync(&servers, "2");
+
+    servers.push(joining("2"));
+    wait::until_ok("the new node waits", PATIENCE, || {
+        let info = servers[2].client().call(&["CLUSTER", "INFO"]).text();
+        assert_eq!(slots(&servers[2]), 0);
+        info.contains("cluster_waits_for:more new nodes").then_some(()).ok_or(info)
+    });
+    servers.push(joining("2"));
+    await_shards(&servers, 2);
+    await_in_sync(&servers, "2");
+}
+
+#[test]
 fn with_sync_commit_a_drained_node_is_no_voter_and_may_go_at_once() {
     let setup = node(&Program::subject()).with("sync-commit", "yes");
     let [kept, drained] = halves(setup.clone(), setup.clone());

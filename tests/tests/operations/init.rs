@@ -108,6 +108,27 @@ fn the_files_of_each_shape_pass_the_check_without_a_warning() {
 }
 
 #[test]
+fn a_write_waits_for_the_disk_and_for_a_second_copy_where_one_can_be_spared() {
+    for (options, wanted) in [
+        ("a", "appendfsync always"),
+        ("a,b,c", "sync-commit yes,min-sync-replicas 1,appendfsync always"),
+        ("a,b,c --replicas 1", "sync-commit yes,appendfsync always"),
+        ("a,b,c --shards 3", "sync-commit yes,appendfsync always"),
+        ("a,b,c --shards 3 --replicas 2", "sync-commit yes,min-sync-replicas 1,appendfsync always"),
+        ("a,b,c --no-sync-commit", ""),
+        ("a --no-sync-commit", ""),
+    ] {
+        let dir = TempDir::new("init");
+        assert_eq!(init(&format!("--hosts {options}"), &dir).code, 0);
+        let is_rule =
+            |line: &&str| ["sync-commit ", "min-sync-", "appendfsync"].iter().any(|it| line.starts_with(it));
+        for text in files(&dir.path().join("new/hosts")).values() {
+            assert_eq!(text.lines().filter(is_rule).collect::<Vec<_>>().join(","), wanted, "{options}");
+        }
+    }
+}
+
+#[test]
 fn without_sync_commit_a_replica_may_take_over_after_a_restart_of_all_nodes() {
     let dir = TempDir::new("init");
     assert_eq!(init("--hosts a,b,c --no-sync-commit", &dir).code, 0);

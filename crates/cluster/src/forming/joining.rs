@@ -2,7 +2,8 @@
 //!
 //! 1. A node joins when all slots are served, and what it sees of the cluster has not changed for a second. Of several, the one with
 //!    the smallest name is first, so that they do not all choose the same shard.
-//! 2. While there are fewer shards than `cluster-shards` and none lacks a replica, that node founds a shard (`growth.rs`).
+//! 2. While there are fewer shards than `cluster-shards` and none lacks a replica, that node founds a shard (`growth.rs`). It waits for as many
+//!    other new nodes as `min-sync-replicas` asks for: without them, the slots that it takes would refuse their clients.
 //! 3. Each node forgets a dead one by itself, and tells no other. A node that was forgotten by mistake sends MEET again. A voter
 //!    is not forgotten: its absence from the table means that an operator has given it up.
 
@@ -69,6 +70,11 @@ impl Forming {
             return Some("answers from all nodes".to_owned());
         }
         if founds {
+            let joins = |key| self.status_if_waiting(cx, key).is_some_and(|it| it.stage == Stage::Joining);
+            let needed = if cx.settings.sync_commit { cx.settings.min_sync_replicas } else { 0 };
+            if cx.others().filter(|&(key, _)| cx.answers(key) && joins(key)).count() < needed {
+                return Some("more new nodes, because a new shard needs min-sync-replicas".to_owned());
+            }
             return self.ask_for_slots(cx);
         }
         if size < wanted && known_replicas >= replicas && cx.ticks <= self.picture.1 + RETURN_TICKS {

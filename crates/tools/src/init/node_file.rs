@@ -120,16 +120,27 @@ fn cluster(layout: &Layout<'_>, node: &Node<'_>) -> String {
              config-cluster yes\n";
     if !layout.options.no_sync_commit {
         text += "# A write waits for the replicas, so a failover loses none that was acknowledged.\n\
-                 sync-commit yes\n";
+                 sync-commit yes\n\
+                 # A successor waits for the lease of the old primary, so a short one keeps a failover below a second.\n\
+                 sync-commit-lease 500\n";
+        // With one replica, this line would stop the shard whenever a node restarts.
+        if layout.replicas > 1 {
+            text += "# Each acknowledged write is on two nodes or more.\nmin-sync-replicas 1\n";
+        }
     }
     text
 }
 
 fn data(layout: &Layout<'_>, node: &Node<'_>) -> String {
     let cores = if node.is_witness { Some(1) } else { layout.options.cores };
+    let fsync = match layout.options.no_sync_commit {
+        true => "",
+        false => "# A write waits for the disk, so a power loss loses none that was acknowledged.\nappendfsync always\n",
+    };
     format!(
         "# The AOF keeps the data through a restart.\n\
          appendonly yes\n\
+         {fsync}\
          # At the limit, writes are refused. For a cache, choose the policy allkeys-adaptive.\n\
          maxmemory {}\n\
          maxmemory-policy noeviction\n\

@@ -79,7 +79,10 @@ The directives that Ringslot 0.6 lacks. They go into RINGSLOT_DEFAULTS, which 0.
 keep an older image from starting, and so a pod whose container restarts before the rollout has reached it.
 */}}
 {{- define "ringslot.defaults" -}}
+{{- /* With sync commit, the in-sync set decides who is promoted. */ -}}
+{{- if not (and (include "ringslot.durable" .) (include "ringslot.syncCommit" .)) }}
 cluster-stale-failover no
+{{- end }}
 {{- if include "ringslot.lastCopySeconds" . | int }}
 shutdown-keeps-last-copy yes
 {{- end }}
@@ -103,6 +106,9 @@ include /data/zone.conf
 dir /data
 cores {{ int .Values.cores }}
 appendonly yes
+{{- if include "ringslot.durable" . }}
+appendfsync always
+{{- end }}
 repl-diskless-sync-delay 0
 shutdown-on-sigterm failover
 cluster-enabled yes
@@ -115,12 +121,12 @@ cluster-replicas {{ include "ringslot.replicas" . }}
 cluster-replicas-vote yes
 {{ if .Values.tls.secret }}tls-{{ end }}plain-port 6380
 {{- end }}
-{{- if (.Values.syncCommit).enabled }}
-{{- if gt (int .Values.syncCommit.minReplicas) (int (include "ringslot.replicas" .)) }}
-{{- fail "syncCommit.minReplicas is above replicasPerShard, so no shard could serve" }}
-{{- end }}
+{{- if include "ringslot.syncCommit" . }}
 sync-commit yes
-min-sync-replicas {{ int .Values.syncCommit.minReplicas }}
+min-sync-replicas {{ include "ringslot.minSyncReplicas" . }}
+{{- if include "ringslot.durable" . }}
+sync-commit-lease 500
+{{- end }}
 {{- end }}
 {{- if .Values.compression }}
 value-compression yes

@@ -6,6 +6,8 @@ metadata:
 data:
   ringslot.conf: |
     {{- include "ringslot.config" . | nindent 4 }}
+  # An upgrade without the value `durable` goes on with this one.
+  durable: {{ include "ringslot.wantsDurable" . | quote }}
   # The hook before a rollback compares its revision with these.
   pods: {{ include "ringslot.pods" . | quote }}
   volumes: {{ include "ringslot.volumes" .Values.persistence | quote }}

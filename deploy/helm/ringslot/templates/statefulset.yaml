@@ -114,7 +114,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: RINGSLOT_DEFAULTS
               value: |
-                {{- include "ringslot.defaults" . | nindent 16 }}
+                {{- include "ringslot.defaults" . | trim | nindent 16 }}
           ports:
             - {name: clients, containerPort: 6379}
             - {name: bus, containerPort: 16379}
