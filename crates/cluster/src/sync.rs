@@ -314,7 +314,7 @@ impl SyncCommit {
     }
 
     /// Begins the review at the end of a turn. Returns whether it has further steps: [`Self::take_own_mail`],
-    /// [`Self::draft_record`], [`Self::review_part`], [`Self::review_request`] and [`Self::end_review`].
+    /// [`Self::draft_record`], [`Self::review_stops`], [`Self::review_part`], [`Self::review_request`] and [`Self::end_review`].
     pub fn begin_review(&mut self, cx: &View<'_>) -> bool {
         self.note_service(cx);
         self.shard.is_some() || cx.settings.sync_commit || !self.is_at_rest()

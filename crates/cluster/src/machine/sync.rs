@@ -90,6 +90,7 @@ impl Cluster {
         if self.came_back() && self.sync.must_make_way(&self.view()) {
             self.end_comeback();
         }
+        self.step(|parts, cx| parts.sync.review_stops(cx, parts.crashes));
         self.step(|parts, cx| parts.sync.review_part(cx));
         self.step(|parts, cx| parts.sync.review_request(cx));
         let has_open_moves = self.has_open_moves();

@@ -84,11 +84,16 @@ impl Crashes {
 
     /// Rule 1: returns whether a node is to be suspected now.
     pub fn suspects(&self, cx: &View<'_>, key: NodeKey) -> bool {
+        self.is_gone(cx, key) && can_be_replaced(cx, key)
+    }
+
+    /// Returns whether this node has seen for itself that the process of another one has ended, and no new one is up.
+    pub fn is_gone(&self, cx: &View<'_>, key: NodeKey) -> bool {
         let has_left = self.left_in_order.contains(&key) || is_planted(Bug::ResetIsCrash);
         let is_unlinked = cx.nodes.get(key).is_some_and(|node| node.inbound.is_none());
         let is_gone =
             (has_left && is_unlinked && self.has_crashed(key)) || is_planted(Bug::ClosedLinkIsCrash);
-        is_gone && self.closed.contains(&key) && cx.settings.notices_crashes && can_be_replaced(cx, key)
+        is_gone && self.closed.contains(&key) && cx.settings.notices_crashes
     }
 
     pub fn holds_writes(&self) -> bool {

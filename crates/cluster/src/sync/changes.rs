@@ -127,7 +127,6 @@ impl SyncCommit {
 
     /// Takes the next step of this node's part, if one is due.
     pub fn review_part(&mut self, cx: &mut Step<'_>) {
-        self.review_stops(cx);
         let Some(shard) = self.shard.as_mut() else { return };
         if shard.term.is_some()
             && cx.nodes[cx.myself].is_replica()

@@ -6,8 +6,8 @@
 //!
 //! Every member of every record that the leader has proposed in its term is awaited, until a change without it has succeeded.
 //!
-//! A member that stops may be needed at the next start, so it is dropped at once only if that helps clients ([`Leader::review_stops`]).
-//! Otherwise it stays for as long as one that has crashed.
+//! A member that stops or has crashed may be needed at the next start, so it is dropped at once only if that helps clients
+//! ([`Leader::review_stops`]). Otherwise it stays for as long as one that is silent.
 
 use super::record::{Record, MAX_MEMBERS, MAX_VOTERS};
 use super::{Member, Progress, SyncReport};
@@ -34,7 +34,7 @@ pub(crate) struct Leader {
     awaited: Vec<Awaited>,
     /// The nodes that want to be dropped, each with the ticks for which that still counts.
     leaving: BTreeMap<NodeId, u64>,
-    /// The nodes that have said that they stop, and whether members among them are.
+    /// The nodes that have said that they stop or have crashed, and whether members among them are.
     stopping: BTreeSet<NodeId>,
     drops_stopping: bool,
     wanted_voters: BTreeSet<NodeId>,

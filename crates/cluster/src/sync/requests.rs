@@ -7,6 +7,7 @@ use super::message::Message;
 use super::SyncCommit;
 use super::{Part, HEARD};
 use crate::failover::replication::Promotion;
+use crate::membership::crashes::Crashes;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Action, Step, View};
 use crate::{ClusterError, LogLevel, NodeId};
@@ -141,12 +142,13 @@ impl SyncCommit {
         cx.settings.min_sync_replicas.max(usize::from(self.requests.stop != Stop::No))
     }
 
-    /// Tells a leader which replicas stop, and whether they hold up its clients or its hand-over to another replica.
-    pub(super) fn review_stops(&mut self, cx: &View<'_>) {
+    /// Tells a leader which replicas stop or have crashed, and whether they hold up its clients or its hand-over to another replica.
+    pub fn review_stops(&mut self, cx: &View<'_>, crashes: &Crashes) {
         let has_clients = !self.report.is_idle && self.requests.stop == Stop::No;
         let Some(leader) = self.leader_mut() else { return };
         // After a failover, a replica that has stopped is still listed under the former primary.
-        let stopping = cx.others().filter(|(_, node)| node.shard == cx.me().shard && node.is_stopping());
+        let shard = cx.others().filter(|(_, node)| node.shard == cx.me().shard);
+        let stopping = shard.filter(|&(key, node)| node.is_stopping() || crashes.is_gone(cx, key));
         let stays = |(key, node): (NodeKey, &Node)| cx.answers(key) && !node.no_failover;
         let hands_over = cx.facts.is_in_manual_failover && cx.replicas().any(stays);
         let hold_up = has_clients || hands_over;

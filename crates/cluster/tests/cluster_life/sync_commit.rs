@@ -267,6 +267,30 @@ fn a_member_that_stops_stays_in_the_set_until_a_client_needs_it() {
 }
 
 #[test]
+fn a_member_that_has_crashed_leaves_the_set_as_soon_as_a_client_needs_it() {
+    // The clients, the minimum, whether the links are closed, and how many copies are left.
+    for (is_idle, min_sync_replicas, crashes, left) in
+        [(false, 0, true, 1), (true, 0, true, 2), (false, 1, true, 2), (false, 0, false, 2)]
+    {
+        let noticing = Settings { notices_crashes: true, min_sync_replicas, ..settings(true) };
+        let mut world = World::with_replicas_seeded(0, 3, 1, |_| noticing.clone());
+        world.await_set(0, 2);
+        world.members[0].data.sync.is_idle = is_idle;
+        world.run_for(100);
+        match crashes {
+            true => world.kill(3),
+            false => world.freeze(3),
+        }
+        world.run_for(LEASE / 2);
+        assert_eq!(world.status(0).members.len(), left, "{is_idle}, {min_sync_replicas}, {crashes}");
+        if left == 1 {
+            world.start(3);
+            world.await_set(0, 2);
+        }
+    }
+}
+
+#[test]
 fn a_member_that_has_stopped_holds_up_neither_a_hand_over_nor_the_clients_of_a_successor() {
     for crashes in [false, true] {
         let mut world = in_sync(2);
