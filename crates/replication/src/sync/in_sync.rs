@@ -10,6 +10,7 @@
 //! 2. Nothing is confirmed before all copies hold all that the leader had when the term began.
 //! 3. A leader that awaits no other copy has no successor, so its lease has no end.
 //! 4. A copy that begins to be awaited is in sync when it holds all that the stream had then.
+//! 5. A ping costs each copy a write to its AOF. So pings keep a short lease only for a while after a reply has lacked it.
 
 use super::Confirmed;
 use crate::Position;
@@ -20,6 +21,8 @@ use std::collections::VecDeque;
 const MARKS: usize = 4096;
 /// A copy that is further behind is not awaited, however long the node timeout is.
 const NEAR_US: u64 = 500_000;
+/// Rule 5: for how long pings keep the lease.
+const RENEWED_US: u64 = 10_000_000;
 
 /// The times of the configuration, in microseconds.
 #[derive(Clone, Copy, Debug)]
@@ -90,6 +93,8 @@ pub struct InSync<C> {
     marks: VecDeque<Mark>,
     /// When the stream last grew.
     grown_us: u64,
+    /// Until when pings keep the lease.
+    renewed_until_us: u64,
     confirmed: Confirmed,
 }
 
@@ -97,7 +102,7 @@ impl<C: Clone + Eq> InSync<C> {
     /// Returns the state of a term that has not begun.
     pub fn new(timing: Timing) -> InSync<C> {
         let (copies, end, marks, confirmed) = Default::default();
-        InSync { timing, copies, first: None, end, marks, grown_us: 0, confirmed }
+        InSync { timing, copies, first: None, end, marks, grown_us: 0, renewed_until_us: 0, confirmed }
     }
 
     /// Returns whether the term has begun.
@@ -119,7 +124,8 @@ impl<C: Clone + Eq> InSync<C> {
     /// copy.
     pub fn wants_ping(&self, asked: u64, now_us: u64) -> bool {
         let Timing { lease_us, timeout_us } = self.timing;
-        let period_us = if lease_us > 0 { lease_us.min(timeout_us / 2) } else { timeout_us / 2 } / 3;
+        let keeps_lease = lease_us > 0 && now_us < self.renewed_until_us;
+        let period_us = if keeps_lease { lease_us.min(timeout_us / 2) } else { timeout_us / 2 } / 3;
         let is_due = |last: &Mark| last.round < asked || now_us.saturating_sub(self.grown_us) >= period_us;
         self.has_begun() && !self.copies.is_empty() && self.marks.back().is_none_or(is_due)
     }
@@ -183,6 +189,9 @@ impl<C: Clone + Eq> InSync<C> {
         }
         if std::mem::replace(&mut self.end, end).offset == end.offset {
             return self.marks.back_mut().into_iter().for_each(|last| last.position = end);
+        }
+        if self.marks.back().is_none_or(|last| last.round < asked) {
+            self.renewed_until_us = now_us + RENEWED_US;
         }
         self.marks.truncate(MARKS - 1);
         self.marks.push_back(Mark { position: end, round: asked, at_us: Some(now_us) });
@@ -375,6 +384,18 @@ mod tests {
         term.handle_held(1, 110, 300, 60);
         assert_eq!(term.poll_confirmed(ALL, 4).round, 3);
         assert!(term.wants_ping(4, 60) && !term.wants_ping(3, 149) && term.wants_ping(3, 150));
+    }
+
+    #[test]
+    fn pings_keep_a_short_lease_only_while_replies_need_it() {
+        let mut term = term(&[1]);
+        let mut pings_soon = |number, asked, now_us| {
+            grow(&mut term, number, asked, now_us);
+            assert!(term.wants_ping(asked, now_us + TIMING.timeout_us / 6));
+            term.wants_ping(asked, now_us + TIMING.lease_us / 3)
+        };
+        let soon = [pings_soon(11, 1, 0), pings_soon(12, 1, RENEWED_US), pings_soon(13, 2, 2 * RENEWED_US)];
+        assert_eq!(soon, [true, false, true]);
     }
 
     #[test]
