@@ -18,6 +18,7 @@ mod cluster;
 pub mod comparison;
 pub mod firewall;
 mod network;
+pub mod queue;
 
 use crate::random::Random;
 use crate::{process, wait};

@@ -12,6 +12,7 @@ pub(crate) mod json;
 pub(crate) mod keys;
 pub(crate) mod list;
 pub mod migrate;
+pub(crate) mod put_back;
 pub(crate) mod scan;
 pub(crate) mod search;
 pub(crate) mod set;

@@ -50,6 +50,7 @@ pub use catalog::info::{
 pub use catalog::{acl_catalog, carried, problems, TABLE};
 pub use data::json::KEEPS_EMPTIED;
 pub use data::migrate;
+pub use data::put_back::{put_back, ReturnedElements};
 pub use error::{reason, CommandError};
 pub use framework::further;
 pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};
@@ -65,7 +66,7 @@ pub use state::search as indexing;
 pub use state::subscribers::Published;
 pub use state::transaction::{RunsAt, ShownKeys, Transaction, Watched, WatchedKey};
 pub use state::{
-    acl_log, budget, core_ports, facts, functions, hand_over, health, repeats, subscribers, tracking,
+    acl_log, budget, core_ports, facts, functions, hand_over, health, pops, repeats, subscribers, tracking,
 };
 pub use state::{script_name, CoreChoice, Leftovers, ReplyMode, ScriptName, Scripts, Session, StreamErrors};
 pub use statistics::{LatencyEvent, LatencyEvents, Paused};

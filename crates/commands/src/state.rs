@@ -15,6 +15,7 @@ pub mod health;
 mod key_filter;
 pub(crate) mod key_reading;
 pub(crate) mod leftovers;
+pub mod pops;
 pub mod repeats;
 pub(crate) mod scripts;
 pub mod search;

@@ -181,6 +181,7 @@ impl<'a> Request<'a> {
         use Gate::*;
         match self.caller {
             Caller::Client if session.is_import() => &[Memory, Disk, ReadOnly, Loading, Pause],
+            Caller::Client if session.puts_back.is_some() => &[MovingKeys, Loading, Pause],
             // The primary has decided for its stream, and EXEC for the commands of its transaction.
             Caller::Client if session.is_decided() => &[ClusterMode],
             Caller::Script(_) if session.stream.is_some() => &[InScript, ReadOnlyScript, ClusterMode],

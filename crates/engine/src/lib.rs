@@ -18,6 +18,7 @@ mod lend;
 mod long_replies;
 mod publishing;
 mod pushes;
+mod put_back;
 mod random;
 mod removal;
 mod renames;
@@ -38,6 +39,7 @@ pub use admission::{
 };
 use commands::facts::CoreFacts;
 use commands::later::Restored;
+use commands::pops::Pop;
 use commands::statistics::CommandCounters;
 use commands::subscribers::Audience;
 use commands::table::{Flags, Trait};
@@ -109,6 +111,8 @@ pub enum Input {
     None,
     /// RESTORE gets the value of a payload that was read in steps.
     Restored(Box<Restored>),
+    /// A command that puts elements back gets their pop.
+    PutBack(Box<Pop>),
     /// A script, or a transaction that is tried, gets the state of its core.
     Script(CoreState),
 }
@@ -197,6 +201,8 @@ pub struct Engine {
     last_transaction: Option<Box<Transaction>>,
     /// Whether all keys of a database were deleted in this turn, and whether those of all databases were.
     flushed: Option<bool>,
+    /// The elements that were put back into lists last.
+    returned: commands::ReturnedElements,
 }
 
 impl Engine {
@@ -229,6 +235,7 @@ impl Engine {
             scripts: Scripts::default(),
             last_transaction: None,
             flushed: None,
+            returned: Default::default(),
         }
     }
 
@@ -287,6 +294,7 @@ impl Engine {
             Input::None => self.dispatch(session, reply, args, found, how, &UNKNOWN_CORE),
             Input::Script(core) => self.dispatch(session, reply, args, found, how, &core),
             Input::Restored(restored) => self.run_restore(session, reply, args, found, how, *restored),
+            Input::PutBack(pop) => self.run_put_back(session, reply, args, found, how, *pop),
         }
     }
 

@@ -106,6 +106,8 @@ impl Engine {
         core: &CoreState,
     ) -> bool {
         (session.in_exec, self.samples.in_whole) = (true, true);
+        let (pops_before, mut has_other_write) = (session.pops.len(), false);
+        session.keeps_pops_in_exec = true;
         self.log.begin_transaction();
         if is_trial {
             self.begin_trial();
@@ -125,8 +127,10 @@ impl Engine {
             }
             let how = How { at_once: true, ..How::default() };
             let (mark, before) = (reply.mark(), reply.held());
+            let (pops, changes) = (session.pops.len(), self.facts.totals.dirty);
             let has_run = (!is_trial || self.keep_for_trial(session, queued.1, args))
                 && self.dispatch(session, reply, args, &found, how, core).is_answered();
+            has_other_write |= self.facts.totals.dirty != changes && session.pops.len() == pops;
             if self.has_overrun(session, (reply, before), args) {
                 reply.truncate(mark);
             }
@@ -137,6 +141,11 @@ impl Engine {
             self.end_trial(lasts);
         }
         self.log.end_transaction();
+        session.keeps_pops_in_exec = false;
+        if has_other_write || !lasts {
+            // A put-back would undo a part of the transaction.
+            session.pops.truncate(pops_before);
+        }
         (session.in_exec, self.samples.in_whole) = (false, false);
         lasts
     }

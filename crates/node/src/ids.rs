@@ -8,6 +8,8 @@ impl ConnId {
     /// No connection has one of these bits: the high half of its name is a place in a table.
     const ERRAND: u64 = 1 << 63;
     const INQUIRY: u64 = 1 << 62;
+    /// The name of every errand that puts pops back.
+    pub(crate) const PUT_BACK: ConnId = ConnId(u64::MAX);
 
     /// Returns the name of the errand with this ticket.
     pub(crate) fn of_errand(ticket: u64) -> ConnId {

@@ -69,6 +69,8 @@ pub struct Replies {
     pub is_awaited: bool,
     /// What has to be confirmed before they leave (sync commit).
     pub shown: Shown,
+    /// Whether they have popped elements. Then they leave only if [`crate::Core::release_pops`] allows it.
+    pub has_pops: bool,
     /// Whether they go to another node, which relays them.
     pub is_relayed: bool,
     /// Whether they are the first that go to that node on this connection.

@@ -18,4 +18,5 @@ pub mod sync_commit;
 mod sync_failovers;
 mod sync_old_files;
 mod sync_operations;
+mod sync_pops;
 mod sync_stray_keys;

@@ -126,6 +126,7 @@ fn remove_here(visit: &mut Visit<'_>, slots: &SlotSet, event: Option<Event>) {
         }
     }
     log_select(visit.effects, &mut selected, visit.session.db);
+    visit.facts.node.flushes.note_all();
     for slot in filled {
         visit.keyspace.drop_slot(slot);
         (visit.logs, visit.emptied) = (true, Some(false));

@@ -54,6 +54,10 @@ impl Now {
 pub struct Effects {
     /// Whether the log is used at all. Otherwise `logged` stays empty.
     pub wanted: bool,
+    /// Whether replies wait, so that sessions keep their pops.
+    pub keeps_pops: bool,
+    /// The number of the last pop that was kept.
+    pub(crate) last_pop: u64,
     /// How many keys or fields this command changed: Redis's `dirty`.
     pub dirty: u64,
     /// Commands to log instead of the one that was sent, as RESP arrays, one after the other.

@@ -1,5 +1,6 @@
 //! A client's session: the state that travels with the client's commands from core to core (rule R8).
 
+use crate::state::pops::{Pop, Pops};
 use crate::state::subscribers::{Seat, Subscriptions};
 use crate::state::tracking::{Options, Tracker};
 use crate::state::transaction::{ShownKeys, Transaction, Watched};
@@ -132,6 +133,12 @@ pub struct Session {
     pub in_script: bool,
     /// What the replies show that have not left yet (sync commit).
     pub shown: Shown,
+    /// The elements that these replies have taken.
+    pub pops: Pops,
+    /// Whether the transaction that runs may keep its pops.
+    pub keeps_pops_in_exec: bool,
+    /// Set if the commands put pops back: the pop of each command.
+    pub puts_back: Option<Arc<Vec<Pop>>>,
     /// With `config-cluster`: the version of the libraries that the ledger must have before the client's replies leave.
     pub awaited_libraries: u64,
     /// In a cluster, the version of the definitions of indexes for which its replies wait.
@@ -276,6 +283,9 @@ impl Session {
             in_exec: false,
             in_script: false,
             shown: Shown::default(),
+            pops: Pops::default(),
+            keeps_pops_in_exec: false,
+            puts_back: None,
             replica: None,
             stream: None,
         }

@@ -3,6 +3,7 @@
 use crate::clients::connection::Connection;
 use crate::clients::ending::free_buffer;
 use crate::ids::ConnId;
+use crate::message::Batch;
 use engine::Engine;
 use std::collections::VecDeque;
 
@@ -13,6 +14,8 @@ pub(crate) struct Agenda {
     pub runnable: VecDeque<ConnId>,
     /// The connections with replies that the shell can take.
     pub replying: Vec<ConnId>,
+    /// The batches that put back the pops of connections that have ended. A turn may be sealed by then.
+    pub put_backs: VecDeque<Box<Batch>>,
 }
 
 impl Agenda {

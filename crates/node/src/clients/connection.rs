@@ -16,6 +16,7 @@
 use crate::blocking::waiters::WaitedKey;
 use crate::clients::presence::{Delay, Presence};
 use crate::clients::stage::Stage;
+use crate::clients::unsent_pops::HeldPops;
 use crate::flow::{Deferred, Flow, ReplyMemory};
 use crate::ids::ConnId;
 use crate::message::Batch;
@@ -188,6 +189,8 @@ pub struct Connection {
     pub in_flight: usize,
     /// Memory that these take.
     pub in_flight_memory: ReplyMemory,
+    /// The pops among these replies, until the shell sends them.
+    pub(crate) held_pops: HeldPops,
     /// How long the replies were that were sent last.
     pub last_sent: usize,
     /// What CLIENT LIST shows of its use.
@@ -224,6 +227,8 @@ pub struct Connection {
     pub since_us: u64,
     /// When it last sent something or took some of its replies, as far as that is known, unix microseconds.
     pub last_us: u64,
+    /// When it last sent something, unix microseconds.
+    pub received_us: u64,
     /// Since when it is known not to have logged in although it has to, unix milliseconds.
     pub stranger_since_ms: Option<u64>,
     /// Bytes that it has in the core's sum of what clients take.
@@ -245,6 +250,7 @@ impl Connection {
             unsent: Unsent::default(),
             in_flight: 0,
             in_flight_memory: ReplyMemory::default(),
+            held_pops: HeldPops::default(),
             last_sent: 0,
             traffic: ClientTraffic::default(),
             whereabouts: Whereabouts::Ready,
@@ -263,6 +269,7 @@ impl Connection {
             is_pushed: false,
             since_us: now_us,
             last_us: now_us,
+            received_us: now_us,
             stranger_since_ms: None,
             counted: 0,
         }
@@ -356,9 +363,10 @@ impl Connection {
         // A command that waits for another client or another node may do so for ever.
         let is_at_work = self.runs_here() || matches!(self.whereabouts, Whereabouts::Away);
         let reserved = if is_at_work { session.reply_room } else { 0 };
+        let pops = session.pops.memory() + self.held_pops.memory();
         Buffers {
             input: unparsed + flow.departed + session.queued_memory() + session.watched_memory(),
-            replies: made.own + made.spare + sending.own + sending.spare + reserved,
+            replies: made.own + made.spare + sending.own + sending.spare + reserved + pops,
             shared: made.shared + sending.shared,
             messages: self.unsent.bytes(),
             is_input_backlog: flow.pace.has_input_backlog(),
@@ -406,11 +414,13 @@ impl Connection {
         self.out.append(batch.reply.take_segments());
         batch.flow.holding = Default::default();
         self.session.shown.add(std::mem::take(&mut batch.session.shown));
+        self.session.pops.append(&mut batch.session.pops);
     }
 
-    /// Takes the client's state from its batch. What the replies show stays with the replies.
+    /// Takes the client's state from its batch. What the replies show and have popped stays with the replies.
     pub fn take_session(&mut self, session: Session) {
-        self.session = Session { shown: self.session.shown, ..session };
+        let pops = std::mem::take(&mut self.session.pops);
+        self.session = Session { shown: self.session.shown, pops, ..session };
     }
 
     /// Returns what the replies show that are about to be sent. Pushes that stay behind may show the same.

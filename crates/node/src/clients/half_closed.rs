@@ -5,6 +5,7 @@
 //!         |-- a command waits for a key or for replicas: closed as soon as the replies before it are out
 //!         |-- a command is paused, or a blocking pop is held for long (`presence.rs`): closed, and the rest does not run
 //!         |-- a gate has been shut or memory has lacked for a second, and such clients keep new ones out: closed, and the rest does not run
+//!         |-- the reply to a pop is held, and the client seems to have given it up (`unsent_pops.rs`): closed, and the pop goes back
 //!         |-- its replies wait for the disk, and the node is short of places: the shell closes it
 //!         '-- the client takes no replies for ten seconds (`crate::flow`), or is above a limit: closed
 //! ```
@@ -43,6 +44,7 @@ pub(crate) fn advance(
         // Replies to the commands before the one that waits.
         connection.out.append(batch.reply.take_segments());
         connection.session.shown.add(batch.session.shown);
+        connection.session.pops.append(&mut batch.session.pops);
         agenda.note_replies(connection, engine);
         // Only the control plane knows whether a WAIT has to wait. `Core::control_unblocked` closes the connection if it has.
         outbox.control.extend(end_of_wait(connection, true));

@@ -13,4 +13,5 @@ pub(crate) mod presence;
 pub(crate) mod scratch;
 pub(crate) mod spare;
 pub(crate) mod stage;
+pub(crate) mod unsent_pops;
 pub(crate) mod unshared;

@@ -71,6 +71,9 @@ impl Core {
 
     /// The client sends nothing more. What was received is executed and answered before the connection is closed.
     pub fn handle_half_closed(&mut self, conn: ConnId) {
+        if self.connections.get(&conn).is_some_and(|it| it.closes_on_pops(&self.engine)) {
+            return self.handle_closed(conn);
+        }
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         connection.stage.handle_half_closed();
         // Older facts about the client's reading do not count: its ten seconds begin with the next look.
@@ -123,7 +126,25 @@ impl Core {
 
     /// Does the same as [`Core::poll_replies`], for a shell without sync commit.
     pub fn poll_send(&mut self) -> Option<(ConnId, Segments, bool)> {
-        self.poll_replies().map(|replies| (replies.conn, replies.segments, replies.is_awaited))
+        let Replies { conn, segments, is_awaited, has_pops, .. } = self.poll_replies()?;
+        if has_pops && !self.release_pops(conn) {
+            return self.poll_send();
+        }
+        Some((conn, segments, is_awaited))
+    }
+
+    /// Returns whether the replies of a connection that have pops may leave at this moment. Otherwise the client is gone and its pops
+    /// go back, so no byte of them must be sent.
+    pub fn release_pops(&mut self, conn: ConnId) -> bool {
+        let Some(connection) = self.connections.get_mut(&conn).filter(|it| !it.stage.is_gone()) else {
+            return false;
+        };
+        if connection.has_given_up_pops(&self.engine) {
+            self.handle_closed(conn);
+            return false;
+        }
+        connection.held_pops.release();
+        true
     }
 
     /// The replies of the next connection that has some to send, and no send in flight.
@@ -152,9 +173,10 @@ impl Core {
                 || connection.flow.holding.buffers().is_some()
                 || connection.waits_for_reader();
             let shown = connection.take_shown();
+            let has_pops = connection.held_pops.take_from(&mut connection.session, &self.engine);
             let (segments, is_relayed) = (connection.out.take_segments(), connection.session.is_relayed);
             let begins_relay = is_relayed && std::mem::take(&mut connection.session.begins_relay);
-            return Some(Replies { conn, segments, is_awaited, shown, is_relayed, begins_relay });
+            return Some(Replies { conn, segments, is_awaited, shown, has_pops, is_relayed, begins_relay });
         }
         self.plain.poll_probe(&mut self.connections)
     }
@@ -180,11 +202,11 @@ impl Core {
         }
         let finished = connection.is_ready() && !connection.runnable;
         if connection.stage.is_gone() && finished {
-            return self.lingering.forget(&connection, &mut self.outbox);
+            return self.forget(connection);
         }
         if connection.stage.is_closing() && finished && connection.output_bytes() == 0 {
             self.outbox.ask(Output::Close(connection.id));
-            return self.lingering.forget(&connection, &mut self.outbox);
+            return self.forget(connection);
         }
         self.refill(&mut connection);
         let verdict = self.flow.settle(&mut connection, &mut self.engine);
@@ -192,7 +214,7 @@ impl Core {
         let verdict = self.flow.balance(&mut connection, &self.engine, &mut self.outbox.outputs);
         self.follow_verdict(&mut connection, verdict);
         if connection.stage.is_gone() && connection.is_ready() && !connection.runnable {
-            return self.lingering.forget(&connection, &mut self.outbox);
+            return self.forget(connection);
         }
         let is_last = connection.stage.is_closing() && finished && connection.unsent.is_empty();
         if is_last && connection.in_flight == 0 {
@@ -206,6 +228,12 @@ impl Core {
             self.client_limit.count(&mut connection);
         }
         self.connections.insert(connection.id, connection);
+    }
+
+    /// Lets go of a connection that has ended.
+    fn forget(&mut self, mut connection: Box<Connection>) {
+        self.lingering.forget(&connection, &mut self.outbox);
+        self.agenda.put_backs.extend(connection.take_put_backs(self.id));
     }
 
     /// Does what [`Core::put_back`] does for a connection that is in the table.

@@ -53,6 +53,7 @@ impl Core {
             return self.relocation.handle_received(conn, bytes);
         };
         connection.last_us = self.engine.now().unix_us;
+        connection.received_us = connection.last_us;
         connection.traffic.input += bytes.len() as u64;
         if !connection.stage.is_served() {
             self.put_back(connection);
@@ -74,6 +75,7 @@ impl Core {
     pub fn handle_big_received(&mut self, conn: ConnId, buffer: Vec<u8>) {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         connection.last_us = self.engine.now().unix_us;
+        connection.received_us = connection.last_us;
         let had = connection.big.as_ref().map_or(0, |big| big.filled);
         connection.traffic.input += buffer.len().saturating_sub(had) as u64;
         self.engine.totals_mut().net_input += buffer.len().saturating_sub(had) as u64;

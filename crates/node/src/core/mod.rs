@@ -433,7 +433,8 @@ impl Core {
     pub fn next_wait_ms(&self) -> Option<u64> {
         let now_ms = self.engine.now().unix_ms();
         let gates = self.engine.gates();
-        if !self.agenda.runnable.is_empty() || gates.turn_is_full || self.parked.has_gate_opened(gates) {
+        let has_work = !self.agenda.runnable.is_empty() || !self.agenda.put_backs.is_empty();
+        if has_work || gates.turn_is_full || self.parked.has_gate_opened(gates) {
             return Some(now_ms);
         }
         [
@@ -456,6 +457,10 @@ impl Core {
             self.run_ready();
         }
         self.go_on_publishing();
+        if !self.agenda.put_backs.is_empty() {
+            self.departures.append(&mut self.agenda.put_backs);
+            self.run_ready();
+        }
         for _ in 0..self.agenda.runnable.len() {
             let Some(conn) = self.agenda.runnable.pop_front() else { break };
             let Some(mut connection) = self.connections.remove(&conn) else { continue };

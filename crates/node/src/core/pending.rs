@@ -28,6 +28,7 @@ impl Core {
             ("lost slots", Parking, !self.roles.awaited_drops.is_empty()),
             ("control state", Parking, !self.roles.pending.is_empty()),
             ("locks", Stop, !self.locks.idle()),
+            ("pops that go back", Stop, !self.agenda.put_backs.is_empty()),
             ("shares", Stop, !self.order.is_empty()),
             ("commands that wait for an entry", Stop, waits(Queue::Room)),
             ("tours that wait", Stop, !self.tours.are_over() || waits(Queue::Tick) || waits(Queue::AllKeys)),

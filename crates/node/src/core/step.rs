@@ -290,7 +290,10 @@ impl Core {
         let mut how = How { at_once, is_shown: batch.wait.is_some(), may_wait_for_room, ..How::default() };
         let mut input = match needs_core_state(&batch.session, found) {
             true => Input::Script(self.state_for_script(holding)),
-            false => Input::None,
+            false => match &batch.session.puts_back {
+                Some(pops) => Input::PutBack(Box::new(pops[batch.next])),
+                None => Input::None,
+            },
         };
         match batch.work.take().map(|work| *work) {
             Some(Work::Restored(restored)) => input = Input::Restored(Box::new(restored)),

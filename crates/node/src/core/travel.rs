@@ -17,6 +17,7 @@ use crate::clients::access;
 use crate::clients::cluster_cache::{Cached, Key};
 use crate::clients::connection::{Connection, Whereabouts};
 use crate::clients::inquiry::Answer;
+use crate::clients::unsent_pops;
 use crate::control::{ControlRequest, ToReplication};
 use crate::core::plan::Detour;
 use crate::core::step::{Holding, Step};
@@ -40,10 +41,11 @@ impl Core {
         connection.flow.departed = commands.memory() + connection.session.queued_memory();
         // What is queued may be long, and is not copied.
         let transaction = connection.session.transaction.take();
+        let pops = connection.session.pops.take_spare();
         Box::new(Batch {
             origin: self.id,
             conn: connection.id,
-            session: Session { transaction, shown: Default::default(), ..connection.session.clone() },
+            session: Session { transaction, shown: Default::default(), pops, ..connection.session.clone() },
             commands,
             next: 0,
             reply: Reply::new(connection.session.protocol),
@@ -156,6 +158,10 @@ impl Core {
         let deferred = batch.take_deferred();
         for big in batch.commands.take_bigs() {
             self.engine.keyspace.discard_buffer(big);
+        }
+        if batch.conn == ConnId::PUT_BACK {
+            self.publishers.handle_errand_ran(batch.conn);
+            return unsent_pops::log_refused(&batch, &mut self.outbox);
         }
         if let Some(ticket) = batch.conn.errand() {
             self.publishers.handle_errand_ran(batch.conn);

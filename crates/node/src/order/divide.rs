@@ -609,6 +609,7 @@ impl Core {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         self.pushes.note_answered(connection.session.id);
         connection.session.shown.add(shown);
+        entry.used_shares().for_each(|(_, share)| connection.session.pops.append_of(at as u32, &share.pops));
         connection.whereabouts = Whereabouts::Ready;
         if connection.out.is_empty() {
             connection.out.reuse(self.spare.take(connection.last_sent));

@@ -259,7 +259,7 @@ impl Core {
             if let Some(entry) = self.engine.take_slow_entry() {
                 commands.slow.push((i, entry));
             }
-            if !guest.shown.is_nothing() {
+            if !guest.shown.is_nothing() || !guest.pops.is_empty() {
                 commands.keep_shown(commands.sections[next - 1].member, &mut guest);
             }
             commands.ends.push(commands.reply.mark());
@@ -447,7 +447,7 @@ impl Core {
                 }
             }
         }
-        if !guest.shown.is_nothing() {
+        if !guest.shown.is_nothing() || !guest.pops.is_empty() {
             commands.keep_shown(commands.section_of(delayed.command).member, &mut guest);
         }
         self.order.keep_guest(guest);

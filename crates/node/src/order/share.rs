@@ -6,6 +6,7 @@
 use crate::ids::ConnId;
 use cluster::Family;
 use commands::budget::{Claim, Holding};
+use commands::pops::Pops;
 use commands::subscribers::Push;
 use commands::tracking::Tracker;
 use commands::{Command, Session, Table};
@@ -79,6 +80,8 @@ pub struct Commands {
     pub slow: Vec<(usize, i64)>,
     /// What the replies show, by the numbers of their clients as members (sync commit).
     pub shown: Vec<(u32, Shown)>,
+    /// What they have popped, by the same numbers.
+    pub pops: Pops,
     /// No change that these commands made or saw has a higher log number.
     pub highest: u64,
 }
@@ -97,6 +100,7 @@ impl Commands {
         self.holding = Holding::default();
         self.splits.clear();
         self.slow.clear();
+        self.pops.truncate(0);
         (self.parts, self.highest, self.prefetched) = (0, 0, 0);
     }
 
@@ -128,8 +132,11 @@ impl Commands {
         session.id = session.tracker.as_ref().map_or(0, |tracker| tracker.id());
     }
 
-    /// Keeps what the reply of a command shows, which has just run in this session.
+    /// Keeps what the reply of a command shows and has popped, which has just run in this session.
     pub fn keep_shown(&mut self, member: u32, session: &mut Session) {
+        if !session.pops.is_empty() {
+            self.pops.append_as(member, &mut session.pops);
+        }
         let shown = std::mem::take(&mut session.shown);
         match self.shown.last_mut() {
             Some((last, all)) if *last == member => all.add(shown),

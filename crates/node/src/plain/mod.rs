@@ -200,6 +200,7 @@ impl PlainClients {
                     segments,
                     is_awaited: true,
                     shown,
+                    has_pops: false,
                     is_relayed: true,
                     begins_relay: false,
                 });

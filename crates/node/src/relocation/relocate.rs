@@ -59,11 +59,13 @@ impl Moves<'_> {
         let from = connection.session.seat;
         let missed = self.slot_notices.handle_adopted(conn, connection.placement.heard_notices);
         connection.session.move_to(Seat { core: self.outbox.core(), conn: conn.0 });
+        let received_us = connection.received_us;
         let Connection {
             session, input, partial, unsent, highest, since_us, last_us, stranger_since_ms, ..
         } = *connection;
         let fresh = Connection::new(conn, session, since_us);
-        *connection = Connection { input, partial, unsent, highest, last_us, stranger_since_ms, ..fresh };
+        *connection =
+            Connection { input, partial, unsent, highest, last_us, received_us, stranger_since_ms, ..fresh };
         connection.placement = self.relocation.handle_new(&connection);
         self.relocation.handle_adopted(others + 1);
         if connection.session.gets_pushes() {

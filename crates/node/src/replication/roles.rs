@@ -155,7 +155,11 @@ impl Roles {
             ..before
         };
         engine.set_gates(gates);
-        engine.log.keep_slot_numbers(replies_wait && !role.follows());
+        if role.follows() && engine.notes_shown() {
+            // Its new primary may give this node other keys.
+            engine.facts().node.flushes.note_all();
+        }
+        engine.set_replies_wait(replies_wait && !role.follows());
         self.takes_own_keys = role.follows() && !is_read_only;
     }
 }

@@ -476,6 +476,11 @@ fn with_sync_commit_a_dead_replica_stops_writes_for_less_than_a_node_timeout() {
 }
 
 #[test]
+fn with_sync_commit_unanswered_pops_go_back_and_a_crashed_replica_leaves_the_set() {
+    run_all(0..4, |seed| SyncRun { plot: Some(Plot::LostWorkers), is_off: false }.run(seed));
+}
+
+#[test]
 fn with_sync_commit_a_leader_with_a_sick_disk_hands_over() {
     let run = SyncRun { plot: Some(Plot::SickDisk), is_off: false };
     assert!(run_all(0..3, |seed| run.run(seed)).iter().any(|run| run.failovers > 0));

@@ -130,6 +130,7 @@ pub(super) fn check_flush(_: &Exec, args: Args) -> Outcome {
 pub(super) fn flush_all_here(visit: &mut Visit, args: Args, _: &mut Gathered) {
     let removed = (0..visit.keyspace.setup().databases).map(|db| visit.keyspace.len(db) as u64).sum();
     visit.keyspace.flush_all();
+    visit.facts.node.flushes.note_all();
     crate::data::search::drop_all(visit);
     visit.facts.hot_keys.reset(visit.now.unix_us);
     visit.emptied = Some(true);
@@ -139,6 +140,7 @@ pub(super) fn flush_all_here(visit: &mut Visit, args: Args, _: &mut Gathered) {
 pub(super) fn flush_db_here(visit: &mut Visit, args: Args, _: &mut Gathered) {
     let removed = visit.keyspace.len(visit.session.db) as u64;
     visit.keyspace.flush_db(visit.session.db);
+    visit.facts.node.flushes.note(visit.session.db);
     if visit.session.db == 0 {
         crate::data::search::drop_all(visit);
     }
@@ -173,6 +175,9 @@ pub(super) fn swap_here(visit: &mut Visit, args: Args, _: &mut Gathered) {
     let number =
         |at: usize| parse_integer(args.get(at)).and_then(|n| u16::try_from(n).ok()).expect("checked");
     visit.keyspace.swap_db(number(1), number(2), visit.now.unix_ms());
+    if number(1) != number(2) {
+        (1..=2).for_each(|at| visit.facts.node.flushes.note(number(at)));
+    }
     visit.exchanged = Some((number(1), number(2)));
     changed_here(visit, args, 0);
 }

@@ -16,6 +16,7 @@
 use super::{not_below, write_element, Outcome};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
+use crate::state::pops::Source;
 use datatypes::list::{End, List, ListRef};
 use keyspace::{Key, Readable, Stored};
 use resp::{format_integer, Args, Reply};
@@ -115,13 +116,18 @@ pub(crate) fn pop_from(
     count: Option<usize>,
     reply: &mut Reply,
 ) -> Result<Option<usize>, CommandError> {
-    let limits = &cx.limits.list;
+    let is_kept = count != Some(0) && cx.keeps_pop(key, Source::List(from));
+    let (limits, pops) = (&cx.limits.list, &mut cx.session.pops);
     let mut list = cx.keys.edit::<List>(key)?;
     if !list.was_there() {
         return Ok(None);
     }
     let Some(count) = count else {
-        list.pop(from, limits, |element| write_element(element, reply)).expect("no list is empty");
+        let popped = list.pop(from, limits, |element| {
+            pops.add(is_kept, element);
+            write_element(element, reply)
+        });
+        popped.expect("no list is empty");
         let is_gone = list.store() == Stored::Removed;
         cx.shrunk(*key, popped_from(from), 1, is_gone);
         return Ok(Some(1));
@@ -134,7 +140,10 @@ pub(crate) fn pop_from(
     };
     reply.array(count);
     let elements = list.as_ref().iter_from(outermost, from.opposite()).take(count);
-    elements.for_each(|element| write_element(element.item(), reply));
+    for element in elements {
+        pops.add(is_kept, element.item());
+        write_element(element.item(), reply);
+    }
     if count == length {
         drop(list);
         cx.keys.remove(key);

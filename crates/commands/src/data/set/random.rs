@@ -9,6 +9,7 @@ use super::{write_member, Outcome};
 use crate::error::CommandError;
 use crate::framework::limits::longest_reply;
 use crate::framework::{Event, Exec, Removal};
+use crate::state::pops::Source;
 use datatypes::set::{Set, SetRef};
 use keyspace::{ExpiryChange, OwnedValue, Stored};
 use resp::{parse_integer, Args, Reply};
@@ -28,6 +29,7 @@ pub(super) fn spop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 fn pop_one(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
+    let is_kept = cx.keeps_pop(&key, Source::Set);
     let mut set = cx.keys.edit::<Set>(&key)?;
     if !set.was_there() {
         reply.null();
@@ -35,6 +37,7 @@ fn pop_one(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     }
     let effects = &mut *cx.effects;
     set.pop(cx.random, &mut |item| {
+        cx.session.pops.add(is_kept, item);
         write_member(reply, item);
         if effects.wanted {
             item.with_bytes(|member| effects.log(&[b"SREM", key.bytes, member]));
@@ -49,6 +52,7 @@ fn pop_several(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let count = parse_integer(args.get(2)).and_then(|count| usize::try_from(count).ok());
     let count = count.ok_or_else(CommandError::not_positive)?;
     let key = cx.key(args, 1);
+    let is_kept = count > 0 && cx.keeps_pop(&key, Source::Set);
     let mut set = cx.keys.edit::<Set>(&key)?;
     if !set.was_there() || count == 0 {
         reply.set(0);
@@ -57,7 +61,10 @@ fn pop_several(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let size = set.len();
     if count >= size {
         reply.set(size);
-        set.as_ref().iter().for_each(|item| write_member(reply, item));
+        for item in set.as_ref().iter() {
+            cx.session.pops.add(is_kept, item);
+            write_member(reply, item);
+        }
         drop(set);
         cx.keys.remove(&key);
         cx.shrunk(key, Event::SPOP, size as u64, true);
@@ -68,6 +75,7 @@ fn pop_several(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let mut popped: Vec<Vec<u8>> = Vec::new();
     reply.set(count);
     let left_over = set.pop_many(count, &cx.limits.set, cx.random, &mut |item| {
+        cx.session.pops.add(is_kept, item);
         write_member(reply, item);
         if is_logged {
             popped.push(item.to_bytes().into_owned());

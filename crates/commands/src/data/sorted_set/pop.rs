@@ -16,6 +16,7 @@ use crate::error::CommandError;
 use crate::framework::blocking::{until_of_seconds, Timeout};
 use crate::framework::patch::Changes;
 use crate::framework::{Event, Exec, Wait};
+use crate::state::pops::Source;
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{SortedSet, SortedSetRef};
 use keyspace::{Key, ValueType};
@@ -219,6 +220,7 @@ fn take(
     reply: &mut Reply,
     begin: impl FnOnce(&mut Reply, usize),
 ) -> Result<Option<usize>, CommandError> {
+    let is_kept = count > 0 && cx.keeps_pop(key, Source::SortedSet);
     let mut set = cx.keys.edit::<SortedSet>(key)?;
     if !set.was_there() {
         return Ok(None);
@@ -230,6 +232,7 @@ fn take(
         if in_pairs {
             reply.array(2);
         }
+        cx.session.pops.add_scored(is_kept, member, score);
         write_member(reply, member);
         write_double(reply, score);
     };

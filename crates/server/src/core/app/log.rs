@@ -118,7 +118,10 @@ impl App {
 
     #[inline]
     fn send_now(&mut self, io: &mut dyn Io, replies: Replies) {
-        let Replies { conn, mut segments, is_awaited, is_relayed, begins_relay, .. } = replies;
+        let Replies { conn, mut segments, is_awaited, has_pops, is_relayed, begins_relay, .. } = replies;
+        if has_pops && !self.core.release_pops(conn) {
+            return self.do_outputs(io);
+        }
         if is_relayed {
             if begins_relay {
                 io.set_keepalive(shell(conn), commands::carried::link_keepalive_s(self.core.config()));

@@ -1,5 +1,6 @@
 //! Sequences of faults. Random ones seldom meet the moments that a rule is made for, so most plots aim at one.
 
+mod lost_workers;
 mod sick_disk;
 
 use crate::fleet::atomic_moves::Side;
@@ -64,6 +65,8 @@ pub enum Plot {
     FalseClaim,
     /// A replica dies, and the pause of the writes is measured.
     DeadReplica,
+    /// Workers leave while their pops wait for the replica, which then crashes.
+    LostWorkers,
 }
 
 impl Plot {
@@ -145,6 +148,7 @@ impl Fleet {
             Plot::LostSource => self.lose_an_end(shard, other, Side::Source),
             Plot::FalseClaim => self.let_stranger_claim(shard),
             Plot::DeadReplica => self.lose_replica(shard),
+            Plot::LostWorkers => self.lose_workers(shard),
         }
     }
 
