@@ -369,8 +369,6 @@ impl Cluster {
             if end == LinkEnd::InOrder {
                 self.crashes.note_end_in_order(key);
             }
-            // The cores must not send the jobs of a relay that has crashed.
-            self.todo.routing |= self.view().plain_route() != self.routing_map().plain;
             if link.is_outbound() && self.step(|parts, cx| parts.crashes.note_closed(cx, key)) {
                 self.connect(now_ms, key);
             }

@@ -110,6 +110,8 @@ fn start(program: &Program, lease_ms: &str) -> (Vec<Server>, Vec<u16>) {
         let setup = setup.cores(2).with("cluster-node-timeout", "5000").with("sync-commit-lease", lease_ms);
         let shard = Shard::start(&setup.with("sync-commit", "yes").with("min-sync-replicas", "1"), 3);
         shard.servers.iter().for_each(|server| await_in_sync_set(server, 3));
+        // A node that has been without a majority, as at its start, serves no slots for one node timeout.
+        std::thread::sleep(Duration::from_secs(5));
         return (shard.servers, shard.ports);
     }
     let servers: Vec<_> =

@@ -10,8 +10,8 @@ use ringslot_tests::one_address::Shard;
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::replicas::count;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{Server, Setup};
-use ringslot_tests::wait;
+use ringslot_tests::server::{Server, Setup, TempDir};
+use ringslot_tests::{preload, wait};
 
 use super::sync_commit::{await_info, await_members, served, setup, shard, NEVER};
 
@@ -193,10 +193,14 @@ fn a_relay_that_crashes_leaves_the_set_and_takes_no_job_along() {
 
 #[test]
 fn with_only_an_aof_an_unsent_pop_goes_back_and_a_client_that_still_reads_gets_its_own() {
-    let server = Setup::subject(2).with("appendonly", "yes").with("appendfsync", "always").start();
+    let dir = TempDir::new("pops");
+    let setup = Setup::subject(2).env("LD_PRELOAD", &preload::compile(preload::SICK_DISK, dir.path()));
+    let server = setup.with("appendonly", "yes").with("appendfsync", "always").start();
     served(&server, &["RPUSH", "jobs", "a", "b"]);
-    let (_worker, id) = held(&server, server.client(), "LPOP jobs; WAIT 1 0");
-    kill(&server, &id);
+    let frozen = server.dir().join("frozen");
+    std::fs::write(&frozen, "").expect("the directory is ours");
+    leave(&server, held(&server, server.client(), "LPOP jobs"));
+    std::fs::remove_file(frozen).expect("it was written");
     await_reply(&server, "LRANGE jobs 0 -1", "a b");
 
     // On a busy machine, such a client can seem to have gone. Then its element is back.

@@ -1,5 +1,6 @@
 //! Which node serves the clients of a plain port. They use any keys together, so that is a primary with all slots.
 
+use crate::membership::crashes::Crashes;
 use crate::membership::nodes::{Health, Node};
 use crate::view::View;
 use crate::{ClusterError, ClusterState, LinkId, NodeId};
@@ -24,21 +25,22 @@ pub enum PlainRoute {
 pub struct PlainPrimary {
     /// Its config epoch.
     pub epoch: u64,
-    /// The nodes that may relay clients to it: all that are not in state PFAIL or FAIL. Each has its inbound link of the bus, which is
+    /// The nodes that may relay clients to it: all that have not crashed, and are not in state PFAIL or FAIL. Each has its inbound link of the bus, which is
     /// another one after a restart.
     pub relays: BTreeMap<NodeId, Option<LinkId>>,
 }
 
 impl View<'_> {
     /// Returns the route, or `None` if this node has no plain port.
-    pub(crate) fn plain_route(&self) -> Option<PlainRoute> {
+    pub(crate) fn plain_route(&self, crashes: &Crashes) -> Option<PlainRoute> {
         let is_online = |node: &Node| node.health == Health::Online;
         let mut owners = self.nodes.iter().filter(|(_, node)| node.owns_slots());
         self.settings.has_plain_port.then(|| match (owners.next(), owners.next()) {
             (_, Some(_)) => PlainRoute::SeveralShards,
             (Some((key, node)), _) if node.slots.len() == SLOT_COUNT => match key == self.myself {
                 true if self.state == ClusterState::Ok => {
-                    let online = self.others().filter(|(_, other)| is_online(other));
+                    let online =
+                        self.others().filter(|&(key, other)| is_online(other) && !crashes.is_gone(self, key));
                     let relays = online.map(|(_, other)| (other.id, other.inbound)).collect();
                     PlainRoute::Here(PlainPrimary { epoch: node.config_epoch, relays })
                 }

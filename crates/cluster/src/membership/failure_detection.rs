@@ -105,6 +105,8 @@ impl Cluster {
 
     /// Suspects a node if it has crashed (`crashes.rs`).
     pub(crate) fn suspect_if_crashed(&mut self, now_ms: u64, key: NodeKey) {
+        // The sockets of a relay can outlast its process for longer than its drop from the in-sync set takes.
+        self.todo.routing |= self.settings.has_plain_port && self.crashes.is_gone(&self.view(), key);
         if self.crashes.suspects(&self.view(), key) && self.nodes[key].health == Health::Online {
             let text =
                 format!("Node {} has closed its links, and refuses new ones.", self.nodes[key].label());

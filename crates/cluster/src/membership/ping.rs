@@ -130,7 +130,7 @@ impl Cluster {
             }
         }
         // The route of the plain port depends on suspicions and on links.
-        self.todo.routing |= self.view().plain_route() != self.routing_map().plain;
+        self.todo.routing |= self.view().plain_route(&self.crashes) != self.routing_map().plain;
     }
 
     pub(crate) fn close_overfull_links(&mut self) {

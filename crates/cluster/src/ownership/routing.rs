@@ -352,7 +352,7 @@ impl Cluster {
             primary: primary.map(|key| indices[&key]),
             nodes,
             sync: self.sync.status().clone(),
-            plain: view.plain_route(),
+            plain: view.plain_route(&self.crashes),
             holds_writes: self.crashes.holds_writes()
                 || self.standstill.is_some() && self.leads()
                 || self.has_unsaved_promotion(),

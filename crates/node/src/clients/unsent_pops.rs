@@ -8,14 +8,14 @@
 //! 1. The shell asks before it sends replies with pops. So a pop goes back only if no byte of its reply has left.
 //! 2. The pops of a client go back together, when all its commands have run.
 //! 3. A client that has closed its sending side may still read. It counts as gone only if all its commands have run, and it has closed
-//!    while it waited, or has waited for long since, or has come through a node that is down.
+//!    while it waited, or has waited for long since.
 
 use crate::clients::connection::Connection;
 use crate::ids::ConnId;
 use crate::message::Batch;
 use crate::outbox::Outbox;
 use crate::replication::errand::Errand;
-use cluster::{LogLevel, PlainRoute};
+use cluster::LogLevel;
 use commands::pops::Pops;
 use commands::Session;
 use engine::Engine;
@@ -64,12 +64,9 @@ impl Connection {
 
     /// Rule 3: returns whether a client has given up the pops whose replies could leave at this moment.
     pub(crate) fn has_given_up_pops(&self, engine: &Engine) -> bool {
-        let is_late = || engine.now().unix_us.saturating_sub(self.held_pops.since_us) >= PATIENCE_US;
-        let is_relay_down = || match (&self.session.relay, engine.facts().plain_route()) {
-            (Some(node), Some(PlainRoute::Here(primary))) => primary.relays.get(&**node) == Some(&None),
-            _ => false,
-        };
-        self.stage.is_half_closed() && (self.only_awaits_pops() && is_late() || is_relay_down())
+        self.stage.is_half_closed()
+            && self.only_awaits_pops()
+            && engine.now().unix_us.saturating_sub(self.held_pops.since_us) >= PATIENCE_US
     }
 
     fn only_awaits_pops(&self) -> bool {
