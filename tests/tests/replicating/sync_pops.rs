@@ -181,11 +181,11 @@ fn a_relay_that_crashes_leaves_the_set_and_takes_no_job_along() {
     let mut shard = Shard::start(&setup(NEVER).with("min-sync-replicas", "1"), 3);
     await_members(&shard.servers[0], 3);
     served(&shard.servers[0], &["RPUSH", "jobs", "a", "b"]);
-    let mut worker = shard.client(2);
-    worker.call(&["PING"]);
+    let worker = shard.client(2);
     freeze(shard.servers[1].pid());
-    let _worker = send(&shard.servers[0], worker, "BRPOP jobs 0");
+    let worker = held(&shard.servers[0], worker, "BRPOP jobs 0");
     let _relay = shard.servers.remove(2).crash();
+    leave(&shard.servers[0], worker);
     thaw(shard.servers[1].pid());
     await_reply(&shard.servers[0], "LRANGE jobs 0 -1", "a b");
     await_members(&shard.servers[0], 2);
