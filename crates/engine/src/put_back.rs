@@ -2,7 +2,7 @@
 
 use crate::{Engine, Found, How, Outcome};
 use commands::pops::Pop;
-use commands::{CommandError, Session};
+use commands::{CommandError, Run, Session};
 use resp::{Args, Reply};
 
 impl Engine {
@@ -25,6 +25,9 @@ impl Engine {
         pop: Pop,
     ) -> Outcome {
         self.look_at_audience();
+        let Some(Run::Keys(add)) = found.row.map(|(_, row)| row.run) else {
+            unreachable!("it adds to a key")
+        };
         let has_slot =
             self.facts.routing.as_ref().zip(found.slot()).is_none_or(|(routing, slot)| {
                 routing.mine.contains(slot) && !routing.in_doubt.contains(slot)
@@ -35,7 +38,7 @@ impl Engine {
         let outcome = self.run_as(session, reply, args, found, how, |cx, reply| match () {
             () if !may_write => Err(CommandError::ReadOnly),
             () if !has_slot => Err(CommandError::SlotNotServed),
-            () => commands::put_back(cx, args, reply, pop, may_reorder.then_some(&mut returned)),
+            () => commands::put_back(cx, args, reply, pop, add, may_reorder.then_some(&mut returned)),
         });
         self.returned = returned;
         outcome

@@ -1,4 +1,4 @@
-//! Puts the elements of a pop back, whose reply has never left the node ([`Pops`](crate::pops::Pops)).
+//! Puts the elements of a pop back, whose reply has never left the node ([`Pops`](crate::state::pops::Pops)).
 //!
 //! A put-back is a write of its own, as if the client had pushed its elements back. No earlier reply is made false by it.
 //!
@@ -8,9 +8,9 @@
 //! 4. An element goes to its end of a list, but behind the elements of earlier pops that have gone back there.
 
 use crate::error::CommandError;
-use crate::framework::{Event, Exec, Run, Table};
+use crate::framework::{Event, Exec};
 use crate::state::pops::{Pop, Source};
-use crate::ReplyMode;
+use crate::state::ReplyMode;
 use datatypes::list::{End, List};
 use keyspace::{Key, ValueType};
 use resp::{format_integer, Args, Reply};
@@ -93,12 +93,13 @@ fn hash_of(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// Runs a command of [`PutBacks`](crate::pops::PutBacks). Without `returned`, it changes no more than its arguments say.
+/// Runs a command of [`PutBacks`](crate::state::pops::PutBacks), whose handler is `add`. Without `returned`, it changes no more than its arguments say.
 pub fn put_back(
     cx: &mut Exec,
     args: Args,
     reply: &mut Reply,
     pop: Pop,
+    add: impl FnOnce(&mut Exec, Args, &mut Reply) -> Result<(), CommandError>,
     returned: Option<&mut ReturnedElements>,
 ) -> Result<(), CommandError> {
     let key = cx.key(args, 1);
@@ -112,9 +113,6 @@ pub fn put_back(
         _ => false,
     };
     if !moves_elements {
-        let Some(Run::Keys(add)) = Table::standard().find(args).map(|(_, row)| row.run) else {
-            unreachable!("it adds to a key")
-        };
         add(cx, args, reply)?;
     }
     // A replica that moves elements may empty the key in between.
@@ -143,7 +141,7 @@ fn push_in_order(
     let len = list.as_ref().len();
     let first = if end == End::Front { 0 } else { len.saturating_sub(1) };
     let outermost = || list.as_ref().iter_from(first, end.opposite());
-    let hashes = outermost().map(|element| element.item().with_bytes(|bytes| hash_of(bytes)));
+    let hashes = outermost().map(|element| hash_of(&*element.item().to_bytes()));
     let count = returned.place((name, number), elements.clone().rev().map(|at| args.get(at)), hashes);
     if count == 0 {
         return Ok(false);

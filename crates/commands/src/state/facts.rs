@@ -60,7 +60,7 @@ pub struct NodeFacts {
     /// The memory in which the keys of all cores lie.
     pub memory: keyspace::NodeMemory,
     /// How often the databases have been emptied.
-    pub flushes: Arc<crate::pops::Flushes>,
+    pub flushes: Arc<crate::state::pops::Flushes>,
     /// The memory that requests take while they are under way.
     pub budget: Arc<crate::state::budget::Budget>,
     /// The changes that clients have sent to the ports of cores.

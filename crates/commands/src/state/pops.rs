@@ -201,8 +201,10 @@ fn command_of(source: Source, mut bytes: &[u8]) -> OwnedBatch {
         Some(word)
     });
     let key = words.next().expect("a pop has a key");
-    let (elements, scores): (Vec<&[u8]>, Vec<String>);
-    elements = words.collect();
+    let elements: Vec<&[u8]> = words.collect();
+    let score = |pair: &[&[u8]]| f64::from_ne_bytes(pair[1].try_into().expect("it is a score"));
+    let pairs = elements.chunks(2).filter(|_| source == Source::SortedSet);
+    let scores: Vec<String> = pairs.map(|pair| format!("{:e}", score(pair))).collect();
     let mut command: Vec<&[u8]> = match source {
         Source::List(End::Front) => vec![b"LPUSH", key],
         Source::List(End::Back) => vec![b"RPUSH", key],
@@ -211,8 +213,6 @@ fn command_of(source: Source, mut bytes: &[u8]) -> OwnedBatch {
         Source::SortedSet => vec![b"ZADD", key, b"NX"],
     };
     if source == Source::SortedSet {
-        let score = |pair: &[&[u8]]| f64::from_ne_bytes(pair[1].try_into().expect("it is a score"));
-        scores = elements.chunks(2).map(|pair| format!("{:e}", score(pair))).collect();
         command.extend(scores.iter().zip(elements.chunks(2)).flat_map(|(it, pair)| [it.as_bytes(), pair[0]]));
     } else {
         command.extend(elements.iter().rev());
