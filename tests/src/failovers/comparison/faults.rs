@@ -15,13 +15,10 @@ const SECOND_REPLICA: usize = 4;
 const REPAIR: Duration = Duration::from_secs(45);
 /// After this time a manual failover is called off.
 const MANUAL_FAILOVER: Duration = Duration::from_secs(6);
-/// A fast failover may lose the writes of this time.
+/// A failover after a crash loses the writes that were on their way to the replica. By chance, one server may have none of these.
 const LAST_WRITES_MS: u64 = 100;
 /// A node that is cut off takes writes for a node timeout after its next pings. Their moment varies by this much in both servers.
 const NEXT_PINGS_MS: u64 = 5000;
-/// The longest time for which a successor is away. Its shard waits for it, because it alone has the last writes. Valkey has refused
-/// those, and goes on with the restarted primary.
-const SECOND_FAULT_MS: u64 = 30_000;
 const CRASHES_OF_LOOP: u64 = 6;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,10 +42,8 @@ pub struct Kind {
     pub(super) replicas: &'static [usize],
     /// So many of the first shards are hit, and have a writer.
     pub(super) victims: usize,
-    /// How much more than Valkey Ringslot may lose.
+    /// How much more than Valkey Ringslot may lose. Where the nodes return in time with their AOF, that is nothing.
     pub(super) further_loss_ms: u64,
-    /// How much longer than Valkey Ringslot may be down.
-    pub(super) further_down_ms: u64,
     /// By this much, both times of two runs of the same server can differ.
     pub(super) chance_ms: u64,
     /// Ringslot has to serve again within this time, whatever Valkey does.
@@ -60,10 +55,10 @@ pub const KINDS: &[Kind] = {
     use Storage::*;
     const TWO: &[usize] = &[PRIMARY, PRIMARY];
     const FOREIGN: &[usize] = &[OTHER_PRIMARY];
-    const LOOP: Kind =
-        Kind { further_loss_ms: CRASHES_OF_LOOP * LAST_WRITES_MS, ..kind("crash_loop", crash_loop, Aof) };
+    const LOOP: Kind = kind("crash_loop", crash_loop, Aof);
     &[
         Kind { down_limit_ms: Some(300), ..kind("crash", crash, Snapshots) },
+        Kind { further_loss_ms: LAST_WRITES_MS, ..kind("crash_with_aof", crash, Aof) },
         kind("restart", restart, Aof),
         kind("restart_without_aof", restart, Snapshots),
         Kind { replicas: TWO, ..LOOP },
@@ -83,6 +78,10 @@ pub const KINDS: &[Kind] = {
             ..kind("three_primaries", three_primaries, Snapshots)
         },
         kind("lagging_replica", lagging_replica, Aof),
+        Kind {
+            directives: &[("appendfsync", "always")],
+            ..kind("replica_lags_briefly", replica_lags_briefly, Aof)
+        },
         Kind { replicas: TWO, ..kind("one_of_two_lags", one_of_two_lags, Snapshots) },
         kind("cut_off_replica", cut_off_replica, Aof),
         kind("unlinked_replica", unlinked_replica, Aof),
@@ -90,17 +89,11 @@ pub const KINDS: &[Kind] = {
         kind("restarted_replica", restarted_replica, Aof),
         Kind { replicas: FOREIGN, ..kind("moved_replica", moved_replica, Aof) },
         Kind { replicas: FOREIGN, ..kind("all_crash_after_move", all_crash_after_move, Aof) },
-        Kind { further_down_ms: SECOND_FAULT_MS, ..kind("successor_reboots", successor_reboots, Aof) },
-        Kind {
-            further_down_ms: SECOND_FAULT_MS,
-            further_loss_ms: 2 * LAST_WRITES_MS,
-            ..kind("successor_crashes", successor_crashes, Aof)
-        },
-        Kind { further_down_ms: SECOND_FAULT_MS, ..kind("successor_freezes", successor_freezes, Aof) },
-        Kind {
-            further_loss_ms: 2 * LAST_WRITES_MS,
-            ..kind("successor_crashes_later", successor_crashes_later, Aof)
-        },
+        kind("replica_reboots", replica_reboots, Aof),
+        kind("replica_crashes", replica_crashes, Aof),
+        kind("replica_freezes", replica_freezes, Aof),
+        kind("replica_crashes_later", replica_crashes_later, Aof),
+        kind("successor_crashes", successor_crashes, Aof),
     ]
 };
 
@@ -113,8 +106,7 @@ const fn kind(name: &'static str, play: fn(&mut Scene), storage: Storage) -> Kin
         shards: 3,
         replicas: &[PRIMARY],
         victims: 1,
-        further_loss_ms: LAST_WRITES_MS,
-        further_down_ms: 0,
+        further_loss_ms: if matches!(storage, Storage::Snapshots) { LAST_WRITES_MS } else { 0 },
         chance_ms: 0,
         down_limit_ms: None,
     }
@@ -134,7 +126,7 @@ impl Kind {
     }
 }
 
-/// The primary crashes, and stays away until its replica, which is current, has taken over.
+/// The primary crashes, and stays away until its replica has taken over.
 fn crash(scene: &mut Scene) {
     scene.kill(PRIMARY);
     await_successor(&[REPLICA]);
@@ -213,6 +205,14 @@ fn lagging_replica(scene: &mut Scene) {
     restart_after(scene, |scene| scene.signal(REPLICA, thaw));
 }
 
+/// The primary restarts while its replica lacks only the writes of the last moment.
+fn replica_lags_briefly(scene: &mut Scene) {
+    scene.signal(REPLICA, freeze);
+    scene.burst(PRIMARY);
+    scene.pause(20..50);
+    restart_after(scene, |scene| scene.signal(REPLICA, thaw));
+}
+
 /// The primary crashes while one replica is behind, and the current one is silent for some seconds.
 fn one_of_two_lags(scene: &mut Scene) {
     let_replica_lag(scene);
@@ -272,29 +272,39 @@ fn all_crash_after_move(scene: &mut Scene) {
 }
 
 /// The primary restarts. Just before it is back, the host of its replica reboots in order.
-fn successor_reboots(scene: &mut Scene) {
+fn replica_reboots(scene: &mut Scene) {
     restart_without_replica(scene, |scene| {
         scene.signal(REPLICA, terminate);
         assert!(scene.cluster.await_end(REPLICA, RECOVERY), "the node ends after SIGTERM");
     });
 }
 
-fn successor_crashes(scene: &mut Scene) {
+fn replica_crashes(scene: &mut Scene) {
     restart_without_replica(scene, |scene| scene.kill(REPLICA));
 }
 
-fn successor_freezes(scene: &mut Scene) {
+fn replica_freezes(scene: &mut Scene) {
     restart_without_replica(scene, |scene| scene.signal(REPLICA, freeze));
     scene.signal(REPLICA, thaw);
 }
 
-/// The primary restarts, and its replica crashes before a delayed full sync would begin.
-fn successor_crashes_later(scene: &mut Scene) {
+/// The primary restarts, and its replica crashes a few seconds later.
+fn replica_crashes_later(scene: &mut Scene) {
     restart(scene);
     scene.start_all();
     scene.pause(2500..4000);
     scene.kill(REPLICA);
     await_successor(&[PRIMARY]);
+}
+
+/// The primary is replaced while it is stopped. Its successor crashes, and stays away for more than a node timeout.
+fn successor_crashes(scene: &mut Scene) {
+    sigterm(scene);
+    await_successor(&[REPLICA]);
+    scene.pause(1000..4000);
+    scene.kill(REPLICA);
+    scene.start_again(PRIMARY);
+    scene.pause(20_000..25_000);
 }
 
 /// Kills the primary, takes its replica away seconds later, and leaves the restarted primary alone for more than a node timeout.

@@ -1,6 +1,7 @@
 //! Judges the outcomes of each kind of fault, and prints them as a table.
 //!
-//! 1. Ringslot loses more if in any one fault its lost writes cover more time than Valkey's, beyond what the kind allows.
+//! 1. Ringslot loses more if in any one fault its lost writes cover more time than Valkey's, beyond what the kind allows. If the
+//!    nodes return in time with their AOF, it allows nothing.
 //! 2. Ringslot is down longer if its longest outage exceeds Valkey's by a quarter and one second. Both depend on the moment of the
 //!    last ping and on the random delay of an election.
 //! 3. Some kinds have a limit of their own for the time without service, or more room for chance.
@@ -58,9 +59,8 @@ pub fn report(pairs: &[Pair]) -> (String, bool) {
 
 fn marks(pairs: &[&Pair], &Pair { kind, ours, theirs }: &Pair) -> String {
     let both = || pairs.iter().filter_map(|pair| pair.ours.zip(pair.theirs));
-    let is_longer = |(ours, theirs): (Outcome, Outcome)| {
-        ours.down_ms > theirs.down_ms * 5 / 4 + 1000 + kind.chance_ms + kind.further_down_ms
-    };
+    let is_longer =
+        |(ours, theirs): (Outcome, Outcome)| ours.down_ms > theirs.down_ms * 5 / 4 + 1000 + kind.chance_ms;
     let marks = [
         ("  << FAILED", both().count() < pairs.len()),
         (
@@ -85,8 +85,10 @@ mod tests {
     fn one_worse_fault_marks_its_kind() {
         let outcome = |lost_ms, down_ms| Some(Outcome { lost_ms, down_ms, ..Outcome::default() });
         for (name, ours, mark) in [
-            ("restart", outcome(600, 6000), None),
-            ("restart", outcome(601, 0), Some("LOSES MORE")),
+            ("restart", outcome(500, 6000), None),
+            ("restart", outcome(501, 0), Some("LOSES MORE")),
+            ("restart_without_aof", outcome(600, 0), None),
+            ("restart_without_aof", outcome(601, 0), Some("LOSES MORE")),
             ("restart", outcome(0, 6001), Some("DOWN LONGER")),
             ("restart", None, Some("FAILED")),
             ("crash", outcome(0, 299), None),
