@@ -68,7 +68,7 @@ pub use clients::plain::{PlainPrimary, PlainRoute};
 pub use error::ClusterError;
 pub use failover::best_copy::HistoryId;
 pub use failover::manual_failover::FailoverKind;
-pub use failover::replication::{Position, Replication};
+pub use failover::replication::{Files, Position, Replication};
 pub use forming::balance;
 pub use machine::Cluster;
 pub use membership::links::{LinkEnd, LinkId};

@@ -21,7 +21,7 @@ use crate::failover::best_copy::DataCopy;
 use crate::failover::came_back::CameBack;
 use crate::failover::candidates::Candidates;
 use crate::failover::election::Election;
-use crate::failover::evidence::{DueOffsets, Evidence};
+use crate::failover::evidence::{Evidence, StoredOffset};
 use crate::failover::histories::Histories;
 use crate::failover::last_copy::LastCopy;
 use crate::failover::late_failover::LateFailover;
@@ -87,7 +87,7 @@ pub struct Cluster {
     pub(crate) histories: Histories,
     /// What the shard has been told of this node's copy.
     pub(crate) told_copy: DataCopy,
-    pub(crate) due_offsets: DueOffsets,
+    pub(crate) stored_offset: StoredOffset,
     pub(crate) evidence: Evidence,
     pub(crate) election: Election,
     pub(crate) candidates: Candidates,
@@ -217,7 +217,7 @@ impl Cluster {
             replication_orders: ReplicationOrders::default(),
             histories: Histories::default(),
             told_copy: DataCopy::default(),
-            due_offsets: DueOffsets::default(),
+            stored_offset: StoredOffset::default(),
             evidence: Evidence::default(),
             election: Election::default(),
             candidates: Candidates::default(),

@@ -1,6 +1,8 @@
 //! Tests nodes that end, alone or together, and are started again at once, as service managers do it.
 
-use ringslot_tests::nodes::{add_replica, agree, await_synchronization, create, own_all_slots, AGREE};
+use ringslot_tests::nodes::{
+    add_replica, agree, await_cluster, await_synchronization, create, own_all_slots, AGREE,
+};
 use ringslot_tests::process;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, info, wait_in_sync};
@@ -61,6 +63,44 @@ fn a_primary_that_was_replaced_while_it_was_down_continues_by_a_partial_sync() {
     let syncs = ["sync_partial_ok", "sync_full"].map(|field| count(&mut client, "stats", field));
     assert_eq!((syncs, count(&mut former.client(), "persistence", "aside_sets")), ([1, 0], 0));
     assert!(info(&mut former.client(), "keyspace", "db3").starts_with("keys=2,"));
+}
+
+#[test]
+fn a_crashed_primary_comes_back_with_the_writes_that_only_its_aof_has() {
+    keeps_what_it_has_stored(&[("appendonly", "yes"), ("appendfsync", "always")], &["PING"]);
+}
+
+#[test]
+fn a_crashed_primary_comes_back_with_the_writes_that_only_its_snapshot_has() {
+    keeps_what_it_has_stored(&[], &["SAVE"]);
+}
+
+/// Kills a primary right after a write and the command `store`, while its replica stands still. The node timeout never ends.
+fn keeps_what_it_has_stored(directives: &[(&str, &str)], store: &[&str]) {
+    let setup = Setup::subject(1).cluster().with("cluster-node-timeout", "600000");
+    let setup = setup.with("cluster-ping-interval", "1000").with("repl-diskless-sync-delay", "0");
+    let setup = directives.iter().fold(setup, |setup, (name, value)| setup.with(name, value));
+    let mut servers = Vec::from_iter((0..4).map(|_| setup.clone().start()));
+    for (server, slots) in servers.iter().zip([["0", "5460"], ["5461", "10922"], ["10923", "16383"]]) {
+        server.client().call(&["CLUSTER", "ADDSLOTSRANGE", slots[0], slots[1]]).ok();
+        server.client().call(&["CLUSTER", "MEET", "127.0.0.1", &servers[3].port().to_string()]).ok();
+    }
+    add_replica(&servers[3], &servers[0]);
+    await_cluster(&servers);
+    let mut client = servers[0].client();
+    client.call(&["SET", "b", "early"]).ok();
+    wait_in_sync(&mut client, &mut servers[3].client());
+    // The buffers of the replica's connection cannot take the value.
+    process::freeze(servers[3].pid());
+    client.call(&["MSET", "{b}large", &"x".repeat(16 << 20), "b", "last"]).ok();
+    assert!(!client.call(store).is_error());
+    let stopped = servers.remove(0).crash();
+    process::thaw(servers[2].pid());
+    let is_unlinked = || info(&mut servers[2].client(), "replication", "master_link_status") == "down";
+    wait::until(AGREE, || is_unlinked().then_some(())).expect("the replica has the rest of the stream");
+    servers.insert(0, stopped.start_again());
+    await_cluster(&servers);
+    assert_eq!(servers[0].client().call(&["GET", "b"]).text(), "last");
 }
 
 /// A start script waits for this answer before it starts the next node.

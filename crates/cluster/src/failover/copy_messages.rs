@@ -1,26 +1,26 @@
 //! What a node tells the other nodes of its shard about its copy of the data.
 //!
 //! ```text
-//!     1 <signs> <history, or -> <offset> <the offset that a current replica has, or ->
+//!     1 <signs> <history, or -> <offset> <a field without meaning>
+//!     2 <signs> <history, or -> <offset> <the offset up to which the files of a primary may reach>
 //! ```
 //!
 //! That is one line of text in a MODULE message. The first field is the version of the format; other versions are ignored.
 //! Signs after the third are written only if they are set, and a reader ignores those that it does not know.
 //!
 //! 1. The message goes before each heartbeat within the shard. So a heartbeat without it comes from a node that names no history.
-//! 2. It is also sent when anything but the offset changes, and by a primary as `evidence.rs` asks.
+//! 2. It is also sent when anything but the offset changes, and in version 2 by a primary as `evidence.rs` asks.
+//! 3. Ringslot 0.9 and older put an offset into the last field of version 1, whether or not they have an AOF. It is no evidence.
 
 use super::best_copy::{DataCopy, History};
 use crate::step::Step;
 use crate::wire::protocols::ModuleMessage;
 
-const VERSION: &str = "1";
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CopyMessage {
     pub copy: DataCopy,
-    /// From a primary: a replica with less than this offset is not current.
-    pub due: Option<u64>,
+    /// From a primary: its files have nothing beyond this offset.
+    pub stored: Option<u64>,
 }
 
 impl CopyMessage {
@@ -41,13 +41,15 @@ impl CopyMessage {
         signs.extend(never_stands.then_some('n'));
         signs.extend(lacks_indexes.then_some('i'));
         let history = history.map_or("-".to_owned(), |history| history.to_string());
-        let due = self.due.map_or("-".to_owned(), |due| due.to_string());
-        format!("{VERSION} {signs} {history} {offset} {due}").into_bytes()
+        match self.stored {
+            None => format!("1 {signs} {history} {offset} -").into_bytes(),
+            Some(stored) => format!("2 {signs} {history} {offset} {stored}").into_bytes(),
+        }
     }
 
     pub fn decode(bytes: &[u8]) -> Option<CopyMessage> {
         let fields: Vec<&str> = std::str::from_utf8(bytes).ok()?.splitn(5, ' ').collect();
-        let [VERSION, signs, history, offset, due] = fields[..] else { return None };
+        let [version @ ("1" | "2"), signs, history, offset, stored] = fields[..] else { return None };
         let copy = DataCopy {
             history: if history == "-" { None } else { Some(History::parse(history)?) },
             offset: offset.parse().ok()?,
@@ -58,7 +60,7 @@ impl CopyMessage {
             never_stands: signs.contains('n'),
             lacks_indexes: signs.contains('i'),
         };
-        Some(CopyMessage { copy, due: if due == "-" { None } else { Some(due.parse().ok()?) } })
+        Some(CopyMessage { copy, stored: if version == "1" { None } else { Some(stored.parse().ok()?) } })
     }
 }
 
@@ -67,7 +69,7 @@ pub(crate) fn tell_change(cx: &mut Step<'_>, before: DataCopy) {
     let myself = cx.me();
     if myself.copy != (DataCopy { offset: myself.copy.offset, ..before }) {
         for (key, _) in cx.others().filter(|(_, node)| node.shard == myself.shard) {
-            cx.send(key, ModuleMessage::Copy(CopyMessage { copy: myself.copy, due: None }), false);
+            cx.send(key, ModuleMessage::Copy(CopyMessage { copy: myself.copy, stored: None }), false);
         }
     }
 }
@@ -80,9 +82,18 @@ mod tests {
     fn the_samples_of_version_1_are_read_and_written() {
         let lines = Vec::from_iter(include_str!("samples/copies-1.txt").lines().map(str::as_bytes));
         let read = Vec::from_iter(lines.iter().map(|line| CopyMessage::decode(line).unwrap()));
-        assert_eq!(Vec::from_iter(read.iter().map(CopyMessage::encode)), lines);
-        assert_eq!((read[0].copy.offset, read[0].due, read[1].copy.is_sick), (900, Some(850), true));
+        assert_eq!(Vec::from_iter(read.iter().map(CopyMessage::encode))[1..], lines[1..]);
+        assert_eq!((read[0].copy.offset, read[0].stored, read[1].copy.is_sick), (900, None, true));
         assert_eq!([4, 5].map(|at| read[at].copy.lacks_indexes), [false, true]);
+        assert_eq!(CopyMessage::decode(b"3 --- - 0 0"), None);
+    }
+
+    #[test]
+    fn the_samples_of_version_2_are_read_and_written() {
+        let lines = Vec::from_iter(include_str!("samples/copies-2.txt").lines().map(str::as_bytes));
+        let read = Vec::from_iter(lines.iter().map(|line| CopyMessage::decode(line).unwrap()));
+        assert_eq!(Vec::from_iter(read.iter().map(CopyMessage::encode)), lines);
+        assert_eq!([0, 1].map(|at| read[at].stored), [Some(850), Some(u64::MAX)]);
         assert_eq!(CopyMessage::decode(b"2 --- - 0 -"), None);
     }
 }

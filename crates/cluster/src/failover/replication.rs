@@ -43,6 +43,17 @@ pub struct Replication {
     pub lacks_indexes: bool,
     /// Whether a replica has asked for data, and is still connected. The bus may not have heard of that node yet.
     pub has_replicas: bool,
+    /// What this node would load after a crash.
+    pub files: Files,
+}
+
+/// How a node stores its data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Files {
+    /// Whether `appendonly` is on.
+    pub has_aof: bool,
+    /// How many snapshots for its own disk this process has begun.
+    pub snapshots: u64,
 }
 
 /// A place in a replication stream.
@@ -105,7 +116,7 @@ impl Cluster {
         self.replication_orders.promotion.is_some()
     }
 
-    /// Tells the state of replication. Call this at each tick, every 50 ms while a primary with replicas takes writes, when a replica
+    /// Tells the state of replication. Call this at each tick, when a snapshot for the disk begins, when a replica
     /// has caught up with its primary, and before `handle_led` and `handle_keys_loaded`.
     pub fn set_replication(&mut self, now_ms: u64, mut replication: Replication) {
         let primary = self.me().replica_of();
@@ -119,16 +130,21 @@ impl Cluster {
             self.todo.announce |= std::mem::take(&mut self.replication_orders.accepts_empty);
             self.election.primary_is_empty = false;
         }
-        self.due_offsets.handle_offset(replication.offset, now_ms);
-        self.step(|parts, cx| parts.due_offsets.tell(cx, now_ms));
+        self.tell_stored_offset(now_ms);
         self.step_manual_failover(now_ms);
-        // With the rest of the stream, this replica may have become current.
+        // With the rest of the stream, this replica may have all that its crashed primary has stored.
         primary.into_iter().for_each(|primary| self.fail_if_agreed(now_ms, primary));
         // The candidates of several shards would stand at the same moment, before they have heard of each other.
         if has_lost_link && self.others().all(|(key, node)| !node.is_suspected() || Some(key) == primary) {
             self.stand_for_election(now_ms);
         }
         self.finish_turn(now_ms);
+    }
+
+    /// Tells the replicas how far this node's files reach, if that is due (`evidence.rs`).
+    pub(crate) fn tell_stored_offset(&mut self, now_ms: u64) {
+        let Replication { files, offset, .. } = self.replication;
+        self.step(|parts, cx| parts.stored_offset.tell(cx, now_ms, files, offset));
     }
 
     /// Finds out where this node's copy stands.
@@ -204,7 +220,7 @@ impl Cluster {
         if receiver.is_some_and(|node| node.shard == self.me().shard) {
             self.send_module(
                 [link],
-                ModuleMessage::Copy(CopyMessage { copy: self.me().copy, due: None }),
+                ModuleMessage::Copy(CopyMessage { copy: self.me().copy, stored: None }),
                 false,
             );
         }
@@ -220,6 +236,9 @@ impl Cluster {
         if self.me().replica_of() == Some(sender) {
             self.locate_copy();
             self.evidence.receive(now_ms, link, message);
+        } else if let Some(primary) = self.me().replica_of() {
+            // A fast failover waits for the last offset of each sibling.
+            self.fail_if_agreed(now_ms, primary);
         }
     }
 
@@ -285,7 +304,7 @@ impl Cluster {
         let changes_shard = self.me().shard != self.nodes[primary].shard;
         // A replica that stays behind must not count on this one when it decides to migrate.
         self.todo.announce |= changes_shard && self.is_replica();
-        // A successor tells its due offsets only to the replicas that it knows, and voters suspect a crash only if they know one.
+        // A successor tells its stored offset only to the replicas that it knows, and voters suspect a crash only if they know one.
         self.todo.announce |= !changes_shard && self.me().replica_of() != Some(primary);
         // Within a shard, the keys here are an older copy of the primary's. From another shard, they are of no use.
         match changes_shard {

@@ -3,7 +3,7 @@
 use super::Cluster;
 use crate::failover::behind::Behind;
 use crate::failover::came_back::CameBack;
-use crate::failover::evidence::DueOffsets;
+use crate::failover::evidence::StoredOffset;
 use crate::failover::histories::Histories;
 use crate::failover::last_copy::LastCopy;
 use crate::failover::manual_failover::ManualFailover;
@@ -47,7 +47,7 @@ pub(crate) struct Parts<'a> {
     pub comeback: Option<&'a mut CameBack>,
     pub crashes: &'a mut Crashes,
     pub discovery: &'a mut Discovery,
-    pub due_offsets: &'a mut DueOffsets,
+    pub stored_offset: &'a mut StoredOffset,
     pub forming: &'a mut Forming,
     pub histories: &'a Histories,
     pub last_copy: &'a mut LastCopy,
@@ -74,7 +74,7 @@ impl Cluster {
             comeback: self.comeback.as_mut(),
             crashes: &mut self.crashes,
             discovery: &mut self.discovery,
-            due_offsets: &mut self.due_offsets,
+            stored_offset: &mut self.stored_offset,
             forming: &mut self.forming,
             histories: &self.histories,
             last_copy: &mut self.last_copy,

@@ -1,7 +1,7 @@
 //! Notices the crash of a primary before the node timeout. The kernel closes the links of a process that has ended, and refuses new ones.
 //!
 //! ```text
-//!     the others   both links are closed --> a new one is refused --> PFAIL at once --a majority--> a current replica: FAIL, election
+//!     the others   both links are closed --> a new one is refused --> PFAIL at once --a majority--> rule 6: FAIL, election
 //!     the primary  its links to a majority are closed --> writes wait --a majority answers again--> writes go on
 //! ```
 //!
@@ -13,8 +13,9 @@
 //! 5. One of the two links must have ended in order. A firewall can reset both without the primary learning of it. The kernel
 //!    resets only a link with unread bytes, and the one that carries our pongs hardly ever has any. A node that lives
 //!    resets the links that it gives up.
-//! 6. Before the node timeout, only a replica that is current declares FAIL (`failover/evidence.rs`). Without one, the primary gets
-//!    that time to come back with its files, and the other shards go on serving.
+//! 6. Before the node timeout, only a member of the in-sync set declares FAIL, or a replica that has all that the primary has stored
+//!    (`failover/evidence.rs`). So without sync commit, a primary with an AOF gets that time to come back, and the other shards go
+//!    on serving.
 
 use crate::membership::nodes::{Health, NodeKey};
 use crate::view::View;

@@ -264,7 +264,7 @@ impl Cluster {
         self.learn_role(sender, header);
         self.follow_top_primary();
         if self.nodes[sender].replica_of() == Some(self.myself) {
-            self.step(|parts, cx| parts.due_offsets.tell(cx, now_ms));
+            self.tell_stored_offset(now_ms);
         }
         if !self.settings.allows_stale_failover {
             self.step(|parts, cx| parts.stale.note_heartbeat(cx, parts.reports, sender));

@@ -1,7 +1,7 @@
 //! Which copy leads after crashes and restarts. In each test member 0 is the primary, and 3 and 6 are its replicas.
 
 use crate::world::{World, NODE_TIMEOUT};
-use cluster::{FailoverKind, LinkEnd, Settings};
+use cluster::{FailoverKind, Files, LinkEnd, Settings};
 
 /// Returns a cluster with fast failover, whose members keep their data.
 fn world(replicas: usize) -> World {
@@ -129,11 +129,14 @@ fn all_nodes_know_the_replicas_of_a_successor_at_once() {
 }
 
 #[test]
-fn a_replica_that_lags_behind_an_open_link_leaves_its_primary_the_node_timeout() {
-    for comes_back in [true, false] {
+fn a_primary_whose_files_may_have_more_than_its_replica_gets_the_node_timeout() {
+    for (has_aof, comes_back) in [(true, true), (true, false), (false, true), (false, false)] {
         let mut world = world(1);
         world.members[3].data.lags = true;
-        world.run_for(100);
+        // An AOF is turned on, or a snapshot begins, just before the crash.
+        world.members[0].data.files = Files { has_aof, snapshots: u64::from(!has_aof) };
+        world.stream(0);
+        world.run_for(10);
         let (all, copied) = (writes(&world, 0), writes(&world, 3));
         world.kill(0);
         world.run_while(NODE_TIMEOUT - 300, "the other shards serve", |world| {
@@ -149,7 +152,36 @@ fn a_replica_that_lags_behind_an_open_link_leaves_its_primary_the_node_timeout()
 }
 
 #[test]
-fn a_replica_that_has_heard_nothing_before_the_crash_is_not_current() {
+fn a_primary_is_replaced_at_once_if_its_replica_has_what_it_has_stored() {
+    let mut world = world(1);
+    for files in [Files { has_aof: true, snapshots: 1 }, Files { has_aof: false, snapshots: 2 }] {
+        world.members[0].data.files = files;
+        world.run_for(2000);
+    }
+    world.run_for(1000);
+    world.members[3].data.lags = true;
+    world.run_for(500);
+    world.kill(0);
+    world.run_until(500, "it is replaced", |world| world.leads(3));
+}
+
+#[test]
+fn a_silent_sibling_that_may_have_one_more_write_prevents_a_fast_failover() {
+    let mut world = world(2);
+    world.members[3].data.lags = true;
+    [0, 6].into_iter().for_each(|index| world.stream(index));
+    let kept = writes(&world, 6);
+    world.freeze(6);
+    world.kill(0);
+    world.run_while(NODE_TIMEOUT - 300, "the other shards serve", |world| {
+        !world.leads(3) && world.all_ok(&[1, 2])
+    });
+    world.thaw(6);
+    serves(&mut world, 6, &kept);
+}
+
+#[test]
+fn a_replica_that_has_heard_nothing_before_the_crash_does_not_take_over_at_once() {
     let mut world = world(1);
     world.cut(&[0], &[3]);
     world.run_for(1500);
@@ -376,7 +408,7 @@ fn a_primary_trusts_its_aof_after_a_restart_only_if_its_disk_is_sound() {
 }
 
 #[test]
-fn a_replica_is_current_although_the_crash_resets_one_of_its_links() {
+fn a_replica_takes_over_at_once_although_the_crash_resets_one_of_its_links() {
     for maker in [0, 3] {
         let mut world = world(1);
         let is_reset = |&(wire, end): &(usize, usize)| {

@@ -6,7 +6,7 @@
 
 use crate::sync_shell::SyncData;
 use crate::world::{Event, Member, World, LATENCY, START};
-use cluster::{HistoryId, Output, Position, Replication};
+use cluster::{Files, HistoryId, Output, Position, Replication};
 use std::fmt::Write;
 
 /// nodes.conf on a disk with a cache.
@@ -55,6 +55,8 @@ pub struct Data {
     pub lags: bool,
     /// Whether the data survives a restart.
     pub is_persistent: bool,
+    /// What the machine is told about the files.
+    pub files: Files,
     /// The address of the primary that the member follows.
     follows: Option<(String, u16)>,
     follows_id: Option<cluster::NodeId>,
@@ -109,17 +111,19 @@ impl Data {
             is_sick: *is_sick,
             lacks_indexes: self.lacks_indexes,
             has_replicas: false,
+            files: self.files,
         }
     }
 
     pub fn restart(&mut self) {
         let writes = if self.is_persistent { std::mem::take(&mut self.writes) } else { Vec::new() };
-        let Data { is_persistent, is_trusting, .. } = *self;
+        let Data { is_persistent, is_trusting, files, .. } = *self;
         *self = Data {
             writes,
             history: if is_persistent { (self.history.0, None) } else { Default::default() },
             is_persistent,
             is_trusting,
+            files,
             sync: self.sync.restarted(is_persistent),
             ..Data::default()
         };

@@ -112,7 +112,7 @@ pub enum Bug {
     ResetIsCrash,
     /// The offsets of different histories are compared.
     HistoriesIgnored,
-    /// A replica takes over before the node timeout without evidence that it is current.
+    /// A replica takes over before the node timeout although the files of its primary may have writes that it lacks.
     FastWithoutEvidence,
     /// A report reaches its client before all cores have applied what it shows.
     ReportsAhead,

@@ -5,8 +5,9 @@
 //!    ends by itself.
 //! 2. A primary that seems to have crashed and still feeds us is behind a firewall, and may acknowledge writes until its node
 //!    timeout. We stand when its stream has ended, or when that time is over.
-//! 3. A copy has to be recent enough: current before the node timeout (`evidence.rs`), and not too old after it. A copy that is at
-//!    least as good as a sibling's recent one is recent, too. Otherwise the worse one would win. `behind.rs` has a further wait.
+//! 3. A copy has to be recent enough: not too old, and before the node timeout with all that the primary has stored (`evidence.rs`).
+//!    A copy that is at least as good as a sibling's recent one is recent, too. Otherwise the worse one would win. `behind.rs` has a
+//!    further wait.
 
 use crate::failover::best_copy;
 use crate::failover::replication::Replication;
@@ -59,8 +60,8 @@ impl Cluster {
                 "Disconnected from master for longer than allowed. Please check the \
                  'cluster-replica-validity-factor' configuration option.",
             ),
-            () if self.crashes.is_early(&self.view(), primary, now_ms) && !self.is_current() => {
-                Some("This replica may lack writes, so its master has the node timeout to come back.")
+            () if self.crashes.is_early(&self.view(), primary, now_ms) && !self.has_all_stored() => {
+                Some("The files of the master may have more writes, so it has the node timeout to come back.")
             }
             () => None,
         }
@@ -85,19 +86,24 @@ impl Cluster {
         })
     }
 
-    pub(super) fn is_current(&self) -> bool {
-        self.evidence.is_current(&self.view(), self.replication.last_heard_ms)
+    fn has_all_stored(&self) -> bool {
+        self.evidence.has_all_stored(&self.view(), self.replication.last_heard_ms)
             || is_planted(Bug::FastWithoutEvidence)
     }
 
-    /// Returns whether this node may declare a crashed primary failed before the node timeout, because it can take its place.
+    /// Returns whether this node may declare a crashed primary failed before the node timeout, because it can take its place,
+    /// and waiting would keep no write. A sibling may have writes that this node lacks, until it has told that its stream has ended.
     pub(crate) fn may_declare_crash(&self, now_ms: u64, primary: NodeKey) -> bool {
         let is_willing = !self.settings.no_failover && !self.is_stopping && !self.replication.is_sick;
-        let has_evidence =
-            self.is_current() && (self.evidence.is_fresh(now_ms) || is_planted(Bug::FastWithoutEvidence));
+        let loses_nothing = || {
+            (self.evidence.is_fresh(now_ms) || is_planted(Bug::FastWithoutEvidence))
+                && self.has_all_stored()
+                && !self.behind.is_known()
+                && self.competitors().iter().all(|&key| self.nodes[key].copy.is_unlinked)
+        };
         self.me().replica_of() == Some(primary)
             && is_willing
-            && (has_evidence || self.sync.is_member(&self.view()))
+            && (self.sync.is_member(&self.view()) || loses_nothing())
     }
 
     /// Returns whether our data is too old to stand for election (section 8.2). The time that it took to find the

@@ -2,8 +2,7 @@
 //!
 //! 1. The delays only make it likely that the best replica wins; safety does not depend on them. They end early when
 //!    every sibling has told its offset and none goes before us (`best_copy.rs`).
-//! 2. A sibling that goes before us, answers and can win gets up to a node timeout. So does a silent one that may have a better copy,
-//!    unless ours is current.
+//! 2. A sibling that goes before us, answers and can win gets up to a node timeout. So does a silent one that may have a better copy.
 //! 3. A voter that has voted refuses the candidate's siblings for a while. So a replica with siblings asks for votes only when a
 //!    majority has answered its ping. One that has reached no majority for a node timeout tells its siblings not to wait for it.
 
@@ -100,7 +99,7 @@ impl Cluster {
             // One that has fallen silent together with the primary has had its node timeout.
             let may_be_better = !node.copy.is_unlinked
                 && now_ms < node.data_received_ms.saturating_add(self.settings.node_timeout_ms);
-            is_able && (is_better || may_be_better) && !self.is_current()
+            is_able && (is_better || may_be_better)
         };
         now_ms < since_ms.saturating_add(self.settings.node_timeout_ms)
             && self.competitors().iter().any(goes_first)
@@ -120,7 +119,7 @@ impl Cluster {
     }
 
     /// Returns the siblings that may stand for election and are alive, as far as we know.
-    fn competitors(&self) -> Vec<NodeKey> {
+    pub(super) fn competitors(&self) -> Vec<NodeKey> {
         let competes =
             |node: &Node| !node.no_failover && !node.has_failed() && !node.is_suspected() && !node.no_address;
         self.siblings().into_iter().filter(|&key| competes(&self.nodes[key])).collect()

@@ -223,7 +223,6 @@ impl Hub {
     async fn tick(self: Rc<Self>) {
         let (mut interval, mut watchdog) = (self.env.cx.interval(TICK), Watchdog::default());
         let mut judge = DiskJudge::default();
-        let mut offset = 0;
         loop {
             interval.tick(&self.env.cx).await;
             self.log.desk().relieve_stalled_core();
@@ -242,16 +241,6 @@ impl Hub {
             self.replication.tell_cluster();
             self.look_for_stalls(&facts, &mut watchdog);
             self.env.changed.notify();
-            // The bus tells the replicas every 50 ms how far they have to be for a fast failover.
-            let has_grown = std::mem::replace(&mut offset, facts.offset) != facts.offset;
-            if has_grown
-                && !facts.replicas.is_empty()
-                && self.env.bus.is_some()
-                && self.env.config().cluster_fast_failover()
-            {
-                self.env.cx.sleep(TICK / 2).await;
-                self.replication.tell_cluster();
-            }
         }
     }
 

@@ -93,8 +93,16 @@ impl Replication {
         let has_replicas = !down.replicas.is_empty() || !down.arriving.is_empty();
         drop(down);
         let position = self.position();
-        let mut state =
-            cluster::Replication { position, is_sick, lacks_indexes, has_replicas, ..Default::default() };
+        let files =
+            cluster::Files { has_aof: self.env.config().appendonly(), snapshots: self.snapshots.stored() };
+        let mut state = cluster::Replication {
+            position,
+            is_sick,
+            lacks_indexes,
+            has_replicas,
+            files,
+            ..Default::default()
+        };
         let Some(primary) = &up.primary else { return cluster::Replication { offset, ..state } };
         if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
             let facts = primary.facts(0);

@@ -120,6 +120,8 @@ pub struct Snapshots {
     open: RefCell<Option<Snapshot>>,
     /// Whether a snapshot is queued as an operation that has not begun.
     is_queued: Cell<bool>,
+    /// How many snapshots have begun that a restart may load.
+    stored: Cell<u64>,
 }
 
 impl Snapshots {
@@ -140,6 +142,7 @@ impl Snapshots {
             exports: peers.exports.clone(),
             open: RefCell::new(None),
             is_queued: Cell::new(false),
+            stored: Cell::new(0),
         }
     }
 
@@ -151,6 +154,11 @@ impl Snapshots {
     /// Returns whether a snapshot is being made whose keys, libraries and indexes no later command changes.
     pub fn has_begun(&self) -> bool {
         self.open.borrow().as_ref().is_some_and(|open| open.has_begun)
+    }
+
+    /// Returns how many snapshots have begun that a restart may load.
+    pub fn stored(&self) -> u64 {
+        self.stored.get()
     }
 
     /// Returns how many keys a snapshot for this purpose has, and how many of them are written. Both are 0 without one.
@@ -257,6 +265,11 @@ impl Snapshots {
         let (db, id) = (replication.current_db(), self.log.history().id().to_string());
         if is_aof_base {
             self.storage.get().begin_increment(db);
+        }
+        if is_aof_base || begun.plan.purpose == Purpose::Save {
+            // A replica that lacks a part of this file must not take over at once after a crash.
+            self.stored.set(self.stored.get() + 1);
+            replication.tell_cluster_in_order();
         }
         replication.begin_full_sync(&begun.plan);
         let origin =

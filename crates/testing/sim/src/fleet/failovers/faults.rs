@@ -97,7 +97,7 @@ fn duration_us(site: &Site) -> u64 {
 
 fn crash_primary(Run { site, outages, .. }: &mut Run, shard: usize) -> Result<(), String> {
     let crash = any_crash(site);
-    if crash == Trouble::Killed && site.members(shard).count() > 1 {
+    if crash == Trouble::Killed && site.members(shard).count() > 1 && !site.layout.has_aof() {
         outages.expect_brief(site);
     }
     site.afflict(site.leaders[shard], crash, duration_us(site));

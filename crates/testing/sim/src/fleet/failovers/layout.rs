@@ -118,6 +118,10 @@ impl Layout {
         self.directives.contains(&("sync-commit", "yes"))
     }
 
+    pub fn has_aof(&self) -> bool {
+        self.directives.contains(&("appendonly", "yes"))
+    }
+
     fn slots(&self, shard: usize) -> Range<usize> {
         shard * SLOT_COUNT / self.shards..(shard + 1) * SLOT_COUNT / self.shards
     }

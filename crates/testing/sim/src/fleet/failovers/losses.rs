@@ -8,7 +8,8 @@
 //! 2. The write was acknowledged by a former primary whose successor had been rightly elected: it had crashed, or was away for the
 //!    node timeout.
 //! 3. An operator has forced the promotion.
-//! 4. The write was acknowledged in the last [`FAST_LOSS_US`] before its primary crashed, and a replica was promoted.
+//!
+//! A crash is no exception to rule 1. So a fast failover loses nothing that waiting would have kept.
 
 use super::seconds;
 use super::site::Site;
@@ -16,7 +17,7 @@ use super::writers::{Write, Writers};
 use crate::fleet::SECOND_US;
 use std::collections::BTreeMap;
 
-/// Rule 4, microseconds.
+/// How long a write may take to reach a sound replica, microseconds.
 pub(super) const FAST_LOSS_US: u64 = 100_000;
 /// For how long a node has to reach the voters until they can be expected to know of it, microseconds.
 const CONTACT_US: u64 = 500_000;
@@ -151,8 +152,7 @@ fn check_loss(write: &Write, terms: &[Term], crashes_us: &[u64]) -> Result<(), S
         return Err("no other node has taken over".to_owned());
     };
     let has_crashed = |from_us, to_us| crashes_us.iter().any(|at_us| (from_us..=to_us).contains(at_us));
-    if term.is_forced || term.is_promotion && has_crashed(write.sent_us, write.acknowledged_us + FAST_LOSS_US)
-    {
+    if term.is_forced {
         return Ok(());
     }
     let rival = match write.acknowledged_us > term.began_us {
@@ -190,9 +190,8 @@ mod tests {
     }
 
     #[test]
-    fn only_a_crash_may_lose_the_last_tenth_of_a_second() {
-        assert!(is_allowed(4_800, Some(4_900), Some(",1,2"), false));
-        assert!(!is_allowed(4_799, Some(4_900), Some(",1,2"), false));
+    fn the_last_write_before_a_crash_stays_too() {
+        assert!(!is_allowed(4_899, Some(4_900), Some(",1,2"), false));
         assert!(!is_allowed(4_999, None, Some(",1,2"), false));
     }
 

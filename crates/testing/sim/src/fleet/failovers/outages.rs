@@ -2,7 +2,7 @@
 //!
 //! 1. If a majority of the voters is sound, and each shard has a sound node with a current copy, each shard acknowledges a write
 //!    within two node timeouts and [`ELECTION_US`] of the last disturbance. The number of failed primaries does not matter.
-//! 2. In a calm cluster, CLUSTER FAILOVER or the crash of one process stops writes for [`BRIEF_US`] at most. No disk
+//! 2. In a calm cluster, CLUSTER FAILOVER or the crash of one process without an AOF stops writes for [`BRIEF_US`] at most. No disk
 //!    must have been sick lately, because a node distrusts such a disk for a while.
 //! 3. While all disks of a shard are sick and nothing else happens, no node gets back the role that it has given away.
 //!
