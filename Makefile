@@ -69,6 +69,10 @@ PARTS ?= lintian service cluster image compose cargo
 SITUATIONS ?=
 JOBS ?= 2
 OLD_BINARY ?=
+# `make test-power`: the power losses of each shape after its founding, and the shapes of tests/deploy/power.py, or `all`.
+CUTS ?= 1
+SHAPES ?=
+IS_ROOT := $(filter 0,$(shell id -u))
 # The versions of Linux for `make test-kernels`: a series, or one build of Debian such as 6.1.0-47. It takes SITUATIONS, too.
 KERNELS ?= 6.1 6.12
 # The steps of `make release-check`, as patterns such as `sim-*`. By default, all that have not passed yet.
@@ -256,10 +260,10 @@ test-long: compiler $(if $(ONLY),,model) ## Run the seeds of the simulator, its 
 
 .PHONY: test-all
 test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,test-epoll test-compressed test-site $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
-test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded))
+test-all: $(if $(IS_PART),,$(if $(RINGSLOT_SEARCH_SAMPLES),test-recorded) $(if $(IS_ROOT),test-power))
 test-all: ## Add test-long, and the tests that need other programs, namespaces or many open files [CRATE SUITE ONLY ENGINE SUDO]
 ifeq ($(IS_PART),)
-	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )test-random, test-moments, test-memory, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
+	@echo "==> not run: $(if $(RINGSLOT_RDB_SAMPLES),,test-samples, )$(if $(RINGSLOT_SEARCH_SAMPLES),,test-recorded, )$(if $(IS_ROOT),,test-power (needs root), )test-random, test-moments, test-memory, test-upgrade, test-packages, test-kubernetes, test-kernels, miri and soak (see make help)"
 endif
 
 # With less data, the soak's floods can take all cache keys of one core before the slow cores of the test build have evicted theirs.
@@ -314,6 +318,12 @@ test-memory: compiler peers $(if $(BINARY),,build) ## Repeat every command with 
 test-stops: reference test-build ## Stop six nodes under writes in random orders, with snapshots and with an AOF [STOPS SEED ENGINE]
 	@export RINGSLOT_STOPS="$(STOPS)" RINGSLOT_SEED="$(or $(SEED),1)"
 	cargo test --workspace --test suites -- --nocapture --include-ignored whole_stops::
+
+.PHONY: test-power
+test-power: python namespaces $(if $(BINARY),,test-build) ## Cut the power of hosts that run the files of `ringslot init`; needs root and loop devices [CUTS SHAPES SEED BINARY]
+	@scripts/install/apt.sh /usr/sbin/mkfs.ext4:e2fsprogs
+	unshare --net --mount --pid --kill-child --mount-proc "$(RINGSLOT_PYTHON)" -B tests/deploy/power.py \
+	    "$(or $(BINARY),$(TARGET)/debug/ringslot)" $(or $(SEED),1) $(CUTS) $(SHAPES)
 
 .PHONY: test-failovers
 test-failovers: reference peers balancer namespaces test-build ## Count lost writes with sync commit and without, and compare failovers with Valkey's [FAILOVERS FAULTS KINDS AT_ONCE SEED BINARY]

@@ -93,7 +93,7 @@ kubernetes() {
 
 step dist pack
 for suites in test test-long test-random test-programs test-epoll test-compressed test-site test-moments test-memory test-stops \
-    test-failovers test-upgrade test-packages test-kernels; do
+    test-failovers test-power test-upgrade test-packages test-kernels; do
     step $suites check $suites
 done
 step test-kubernetes kubernetes
