@@ -1,6 +1,7 @@
 //! The subcommands. Each file answers one question, and has a function `run` and its options, whose comment is its `--help`.
 
 mod cluster {
+    pub mod durable;
     pub mod failovers;
     pub mod huge_move;
     pub mod mirror;
@@ -100,6 +101,7 @@ pub enum Measurement {
     Rebalance(cluster::rebalance::Options),
     Sync(cluster::sync::Options),
     SyncCommit(cluster::sync_commit::Options),
+    Durable(cluster::durable::Options),
     Mirror(cluster::mirror::Options),
     Chart(chart::Options),
     Train(train::Options),
@@ -145,6 +147,7 @@ impl Measurement {
             Measurement::Rebalance(options) => cluster::rebalance::run(options),
             Measurement::Sync(options) => cluster::sync::run(options),
             Measurement::SyncCommit(options) => cluster::sync_commit::run(options),
+            Measurement::Durable(options) => cluster::durable::run(options),
             Measurement::Mirror(options) => cluster::mirror::run(options),
             Measurement::Chart(options) => chart::run(options),
             Measurement::Train(options) => train::run(options),

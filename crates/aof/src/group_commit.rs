@@ -10,6 +10,7 @@
 //! 1. The wait ends when as many replies have been held back anew as were released, so a lone client never waits.
 //! 2. The wait takes half of the last fsync's time at most.
 //! 3. If the clients do not come back, fewer and fewer fsyncs wait for them.
+//! 4. With sync commit, the replicas release the replies. The wait begins when they have answered, or after twice the fsync's time.
 
 /// The longest wait, in microseconds.
 const LONGEST_US: u64 = 5_000;
@@ -23,6 +24,13 @@ pub struct Wait {
     pub held: u64,
     /// The wait ends after this time at the latest.
     pub longest_us: u64,
+}
+
+impl Wait {
+    /// Returns how long the replicas of sync commit may take, in microseconds (rule 4).
+    pub fn for_replicas_us(self) -> u64 {
+        4 * self.longest_us
+    }
 }
 
 /// In all methods, `held` is the number of replies that the cores have held back since the start.
@@ -50,6 +58,11 @@ impl GroupCommit {
         }
         let clients = self.released + held - self.held_at_last_sync;
         (clients > 1).then_some(Wait { held: held + self.released, longest_us: LONGEST_US.min(took_us / 2) })
+    }
+
+    /// The replies have been released only now. Replies that were held back meanwhile are not those of their clients.
+    pub fn postpone(&self, wait: Wait, held: u64) -> Wait {
+        Wait { held: held + self.released, ..wait }
     }
 
     /// The wait is over.
@@ -90,15 +103,19 @@ mod tests {
 
     #[test]
     fn requests_at_a_steady_rate_are_seldom_waited_for() {
-        let (mut group, mut held, mut waits) = (GroupCommit::default(), 40, 0);
-        for _ in 0..1_000 {
-            group.begin_sync(held);
-            held += 40;
-            if let Some(wait) = group.end_sync(held, 4_000) {
-                (held, waits) = (held + wait.longest_us / 100, waits + 1);
-                group.end_wait(wait, held);
+        for replicas_us in [0, 1_000, 8_000] {
+            let (mut group, mut held, mut waits) = (GroupCommit::default(), 40, 0);
+            for _ in 0..1_000 {
+                group.begin_sync(held);
+                held += 40;
+                if let Some(wait) = group.end_sync(held, 4_000) {
+                    held += replicas_us / 100;
+                    let wait = group.postpone(wait, held);
+                    (held, waits) = (held + wait.longest_us / 100, waits + 1);
+                    group.end_wait(wait, held);
+                }
             }
+            assert!((1..50).contains(&waits), "{waits}");
         }
-        assert!((1..50).contains(&waits), "{waits}");
     }
 }

@@ -386,6 +386,11 @@ impl World {
         self.0.hosts.borrow()[host.0].disk_stalled_until_us.saturating_sub(self.now_us())
     }
 
+    /// Returns how many fsyncs a host's disk has been asked for.
+    pub fn fsyncs(&self, host: HostId) -> u64 {
+        self.0.hosts.borrow()[host.0].disk.fsyncs()
+    }
+
     /// Returns how many calls of a host's disk have failed because of faults.
     pub fn failed_disk_calls(&self, host: HostId) -> u64 {
         self.0.hosts.borrow()[host.0].disk.failed_calls()

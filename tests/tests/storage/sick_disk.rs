@@ -119,6 +119,36 @@ fn a_replica_with_a_frozen_disk_leaves_the_stream_at_its_primary() {
 }
 
 #[test]
+fn with_sync_commit_neither_fsync_waits_for_the_other_and_the_reply_waits_for_both() {
+    let (setup, _library) = setup();
+    let setup = setup.cluster().with("cluster-node-timeout", "600000").with("sync-commit", "yes");
+    let [primary, replica] = [(); 2].map(|()| setup.clone().with("appendfsync", "always").start());
+    nodes::own_all_slots(&primary);
+    nodes::add_replica(&replica, &primary);
+    nodes::await_in_sync_set(&primary, 2);
+    primary.client().call(&["SET", "first", "1"]).ok();
+    let number = |server: &Server, field| -> u64 {
+        info(&mut server.client(), "everything", field).parse().expect("a number")
+    };
+    for (slow, quick, keys) in [(&primary, &replica, ["a", "b"]), (&replica, &primary, ["c", "d"])] {
+        spoil(slow, "slow-fsync");
+        // The second write comes while the fsync of the first one hangs.
+        let writers = keys.map(|key| {
+            let (mut writer, size) = (primary.client(), number(quick, "aof_current_size"));
+            writer.send(&["SET", key, &"x".repeat(10_000)]).expect("it is taken");
+            // The size of the AOF counts a batch after its fsync.
+            let has_fsynced = || number(quick, "aof_current_size") >= size + 10_000;
+            wait::until(PATIENCE, || has_fsynced().then_some(())).expect("the other node does not wait");
+            let mut writer = writer.with_deadline(Duration::from_millis(50));
+            assert!(writer.try_read().is_err(), "the reply has not waited for both disks");
+            writer.with_deadline(PATIENCE)
+        });
+        mend(slow, "slow-fsync");
+        writers.into_iter().for_each(|mut writer| writer.try_read().expect("a reply").ok());
+    }
+}
+
+#[test]
 fn a_rewrite_on_a_frozen_disk_holds_up_no_full_sync() {
     let (setup, _library) = setup();
     let (server, replica) = (setup.start(), Setup::subject(1).start());

@@ -12,7 +12,8 @@ use ringslot_tests::server::Setup;
 const KEYS: usize = 100_000;
 const VALUE: &[u8] = &[b'x'; 64];
 
-struct Writes;
+/// SETs of random keys.
+pub struct Writes;
 
 impl Requests for Writes {
     fn request(&self, number: u64) -> (Vec<u8>, &[u8]) {

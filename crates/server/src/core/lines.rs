@@ -219,7 +219,7 @@ impl Lines {
         self.committed.load(Ordering::SeqCst)
     }
 
-    /// Counts replies of a core that have to wait for the disk.
+    /// Counts replies of a core that have to wait for the disk, or for sync commit.
     pub fn add_held_replies(&self, replies: usize) {
         self.held_replies.0.fetch_add(replies as u64, Ordering::SeqCst);
     }

@@ -68,7 +68,7 @@ use runtime::simulated::{Crash, World};
 use settings::Settings;
 use std::collections::{BTreeMap, BTreeSet};
 use sync::SyncState;
-pub use sync::{run_small, Plot, SyncRun, SYNC_CANARIES};
+pub use sync::{run_group_commit, run_small, Plot, SyncRun, SYNC_CANARIES};
 use votes::Votes;
 use writer::Writer;
 

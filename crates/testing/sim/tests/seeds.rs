@@ -156,6 +156,11 @@ fn no_core_sleeps_on_a_message_a_reply_or_a_push() {
 }
 
 #[test]
+fn with_sync_commit_the_fsyncs_of_a_shard_overlap_and_serve_all_clients() {
+    run_all(0..4, fleet::run_group_commit);
+}
+
+#[test]
 fn a_busy_core_and_a_waiting_client_stop_nobody_on_other_cores() {
     run_all(0..200, sim::busy::run);
 }

@@ -74,6 +74,10 @@ pub struct Log {
     imports: RefCell<OpenImports>,
     /// Whether the writer of the AOF is busy with a batch. It takes the log by itself after that.
     is_writer_busy: Cell<bool>,
+    /// How often other tasks have merged the log.
+    merged_by_others: Cell<u64>,
+    /// How many replies the cores had held back when sync commit last confirmed a change.
+    held_when_confirmed: Cell<u64>,
     /// Ends a pause of the merge.
     resume: Signal,
 }
@@ -106,6 +110,8 @@ impl Log {
             terms_ended: Cell::new(0),
             imports: RefCell::default(),
             is_writer_busy: Cell::new(false),
+            merged_by_others: Cell::new(0),
+            held_when_confirmed: Cell::new(0),
             resume: Signal::default(),
         }
     }
@@ -165,6 +171,7 @@ impl Log {
     pub async fn merge(&self) {
         loop {
             poll_fn(|cx| self.inbox.poll_due(cx)).await;
+            self.leave_merge_to_writer().await;
             let (merged, was_full) = self.merge_inbox();
             if was_full {
                 self.env.cx.yield_now().await;
@@ -201,6 +208,7 @@ impl Log {
 
     /// Merges the batches of the log that have come, if there are any.
     pub fn merge_waiting(&self) {
+        self.merged_by_others.update(|merges| merges + 1);
         self.merge_inbox();
     }
 

@@ -1,10 +1,22 @@
 //! The commit point of a leader in sync commit: feeds [`InSync`] with the stream, and shows the cores what it confirms.
+//!
+//! With `appendfsync always`, the stream grows when the leader's AOF begins a batch. So all members fsync the same changes at the
+//! same time, and one group commit serves the whole shard:
+//!
+//! ```text
+//!     leader    | merge, send | fsync ........ |  confirmed | clients write again | merge, send | fsync ........ |
+//!     replica          | apply | fsync ........ | ack                                    | apply | fsync ........ |
+//! ```
 
 use super::Log;
 use cluster::Member;
 use replication::sync::{Confirmed, InSync, Timing};
 use replication::PING;
 use runtime::clock::boot_us;
+use std::time::Duration;
+
+/// How long the stream waits for the leader's next batch. The replicas of a leader whose disk hangs have to get all changes.
+const NEXT_BATCH_LATEST: Duration = Duration::from_millis(20);
 
 impl Log {
     /// Returns whether this node leads, and its term has begun.
@@ -52,8 +64,35 @@ impl Log {
             (self.storage.get().held().map_or(u64::MAX, |held| held.number), copies.confirmed());
         let confirmed = copies.poll_confirmed(own, self.env.lines.last_round());
         if confirmed != before {
+            if confirmed.number != before.number {
+                self.held_when_confirmed.set(self.env.lines.held_replies());
+            }
             self.release.show_confirmed(confirmed);
             self.env.changed.notify();
+        }
+    }
+
+    /// Waits for as long as a leader's AOF fsyncs one batch after the other. Its writer merges the log before each.
+    pub(super) async fn leave_merge_to_writer(&self) {
+        while self.is_writer_busy.get()
+            && self.is_leading()
+            && self.storage.get().always_fsyncs()
+            && self.stream().has_passed(self.awaited.get())
+        {
+            let before = self.merged_by_others.get();
+            self.env.cx.timeout(NEXT_BATCH_LATEST, self.resume.changed()).await;
+            if self.merged_by_others.get() == before {
+                return;
+            }
+        }
+    }
+
+    /// Waits until this log number is confirmed, for `longest` at most. Returns how many replies the cores had held back by then.
+    pub async fn await_confirmed(&self, number: u64, longest: Duration) -> u64 {
+        let is_confirmed = || self.copies(|copies| copies.confirmed().number >= number) != Some(false);
+        match is_confirmed() || self.env.cx.timeout(longest, self.env.until(is_confirmed)).await.is_some() {
+            true => self.held_when_confirmed.get(),
+            false => self.env.lines.held_replies(),
         }
     }
 

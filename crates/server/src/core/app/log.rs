@@ -17,7 +17,7 @@ impl App {
             let left = for_hub.and_then(|first| log.push(std::iter::once(first).chain(rest), id, bell));
             left.into_iter().for_each(|sealed| core.unpoll_sealed(sealed));
         }
-        if self.state.held_replies.count() > 0 {
+        if self.state.held_replies.count() > 0 || !self.state.unconfirmed.is_empty() {
             // The next fsync may wait for these replies, and has to find their changes.
             self.lines.tell_of_held_replies();
         }
@@ -61,7 +61,7 @@ impl App {
         }
         let (before, last) =
             (self.state.held_replies.count(), self.lines.replies_wait().then(|| self.order.now()));
-        let (mut moment, mut count) = (None, 0);
+        let (mut moment, mut count, unconfirmed) = (None, 0, self.state.unconfirmed.count_replies());
         while let Some(replies) = self.core.poll_replies() {
             count += 1;
             match last {
@@ -76,6 +76,7 @@ impl App {
             }
         }
         if !self.state.unconfirmed.is_empty() {
+            self.lines.add_held_replies(self.state.unconfirmed.count_replies().saturating_sub(unconfirmed));
             self.send_confirmed(io);
         }
         let new = self.state.held_replies.count() - before;

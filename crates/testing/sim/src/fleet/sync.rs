@@ -15,6 +15,7 @@
 mod checks;
 mod clients;
 mod faults;
+mod group_commit;
 mod moves;
 mod old_files;
 mod plots;
@@ -27,6 +28,7 @@ use super::{Fleet, Summary, PRIMARIES, SECOND_US};
 use crate::Failure;
 use canary::Bug;
 use clients::Clients;
+pub use group_commit::run_group_commit;
 pub use plots::Plot;
 pub use small::run_small;
 use std::collections::{BTreeMap, BTreeSet};

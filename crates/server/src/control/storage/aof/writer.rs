@@ -127,6 +127,7 @@ impl Storage {
                 is_loaded.set(false);
                 self.log.set_writer_busy(false);
             }
+            let begun_us = self.log.is_leading().then(mono_us);
             let done = match next {
                 Next::End => return,
                 Next::Write(batch) => {
@@ -156,7 +157,9 @@ impl Storage {
                 }
             };
             files = done.files;
-            let (sync_us, has_synced) = (done.written.took_us.1, done.written.rest.syncs);
+            let (has_synced, number) = (done.written.rest.syncs, done.written.rest.covered.end.number);
+            // The replies of a leader also wait for the way to the other thread and back.
+            let sync_us = begun_us.map_or(done.written.took_us.1, |begun_us| mono_us() - begun_us);
             if self.is_behind() {
                 // A stream may be waiting for this write. It goes on when this task has noted the result.
                 self.env.changed.notify();
@@ -166,8 +169,14 @@ impl Storage {
                     let wait = group.end_sync(done.held_replies, sync_us).filter(|_| has_synced);
                     self.tell_progress();
                     self.begin_fsync_if_due(writer, &mut fsyncs, &files);
-                    if let Some(wait) = wait {
-                        self.await_clients(wait, done.at_us).await;
+                    if let Some(mut wait) = wait {
+                        let mut released_us = done.at_us;
+                        if self.log.is_leading() {
+                            let longest = Duration::from_micros(wait.for_replicas_us());
+                            wait = group.postpone(wait, self.log.await_confirmed(number, longest).await);
+                            released_us = mono_us();
+                        }
+                        self.await_clients(wait, released_us).await;
                         group.end_wait(wait, lines.held_replies());
                     }
                     self.collect_changes().await;

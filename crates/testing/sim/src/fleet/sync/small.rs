@@ -164,7 +164,7 @@ impl Fleet {
         Ok(())
     }
 
-    fn any_primary(&self) -> Result<usize, String> {
+    pub(super) fn any_primary(&self) -> Result<usize, String> {
         let has_replica = |host: &usize| self.serves(*host) && !self.replicas_of(*host).is_empty();
         let primaries: Vec<usize> = (0..self.hosts.len()).filter(has_replica).collect();
         if primaries.is_empty() {
