@@ -75,6 +75,43 @@ def three_shards_with_names_outlast_a_host(hosts: list[Host]) -> None:
     until("all keys are back", lambda: failure_of(*hosts[0].shell(each_shard.format("get $key", "1"), folder)))
 
 
+def a_lost_quorum_is_recovered(hosts: list[Host]) -> None:
+    """Follows small-clusters.md on a replica, whose min-sync-replicas must not stand in the way."""
+    folder, named = WORK / "quorum", {host.address: host for host in hosts}
+    steps = set_up(named, folder, "", ["primary", "replica", "replica"])
+    password = (folder / "secrets/admin.password").read_text().strip()
+
+    def ask(host: Host, command: str) -> str:
+        login = ["--user", "admin", "--pass", password, "--no-auth-warning"]
+        return run("redis-cli", "-c", "-h", host.address, *login, *command.split()).strip()
+
+    last = next(host for host in hosts if "role:slave" in ask(host, "info"))
+    lost = [host for host in hosts if host is not last]
+    until("all copies are in sync", lambda: "sync_commit_members:3" not in ask(last, "info"))
+    assert ask(last, "incr count") == "1"
+    ids = [ask(host, "cluster myid") for host in lost]
+    for host in lost:
+        host.crash()
+    until("the quorum is lost", lambda: "cluster_state:fail" not in ask(last, "cluster info"))
+    for command in [
+        "config set sync-commit no",
+        "config rewrite",
+        "cluster sync off force",
+        "cluster failover takeover",
+    ]:
+        assert ask(last, command) == "OK", command
+    until("the last node serves", lambda: ask(last, "incr count") != "2")
+    assert [ask(last, f"cluster forget {one}") for one in ids] == ["OK", "OK"]
+    for host in lost:
+        host.reset()
+        host.run(commands(steps, "hosts/HOST"), folder / "hosts" / host.address)
+    until("all is well", lambda: failure_of(*last.shell(commands(steps, "ringslot status"), folder)))
+    for host in hosts:
+        assert [ask(host, "config set sync-commit yes"), ask(host, "config rewrite")] == ["OK", "OK"]
+    until("sync commit is on", lambda: not re.search("(?s)commit_enabled:1.*commit_members:3", ask(last, "info")))
+    until("the shard serves", lambda: ask(last, "incr count") != "3")
+
+
 def the_recipe_for_one_address_works(hosts: list[Host]) -> None:
     of_node = "".join(example("forming-a-cluster", "conf", text).text for text in ["cluster-shards 1", "plain-port"])
     of_balancer = example("one-address", "haproxy", "bind").text
@@ -98,6 +135,7 @@ def test(program: Path) -> None:
     set_up({hosts[1].address: hosts[1]}, WORK / "single", "--tls", ["primary"])
     a_witness_and_a_balancer_on_a_host(hosts)
     three_shards_with_names_outlast_a_host(hosts)
+    a_lost_quorum_is_recovered(hosts)
     the_recipe_for_one_address_works(hosts)
     set_up({host.address: host for host in hosts}, WORK / "three", "--no-sync-commit", ["primary"] + ["replica"] * 2)
     set_up({host.address: host for host in six}, WORK / "six", "--shards 3", ["primary", "replica"] * 3)
