@@ -8,11 +8,17 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::{exit, ExitStatus};
 
 pub fn run(seed: u64, options: &Options) -> Result<(), Failure> {
+    if !Pairs::name_of_seed(seed).contains(&options.first) {
+        return Ok(());
+    }
     let pairs = Pairs::of(seed)?;
+    let has_second = |&number: &usize| {
+        options.second.is_empty() || options.second.iter().any(|it| pairs.name(number).ends_with(it))
+    };
     let is_chosen = |&number: &usize| {
         options.pair.map_or((seed + number as u64).is_multiple_of(options.one_in), |it| it == number)
     };
-    let chosen: Vec<usize> = (0..pairs.count()).filter(is_chosen).collect();
+    let chosen: Vec<usize> = (0..pairs.count()).filter(is_chosen).filter(has_second).collect();
     let mut failed = 0;
     for alike in chosen.chunk_by(|&one, &other| pairs.begin_alike(one, other)) {
         let (&last, others) = alike.split_last().expect("a chunk is not empty");
@@ -49,7 +55,7 @@ pub fn run(seed: u64, options: &Options) -> Result<(), Failure> {
     if failed > 0 {
         return Err(Failure { seed, what: format!("{failed} pairs") });
     }
-    println!("seed {seed}: {} of {} pairs", chosen.len(), pairs.count());
+    println!("seed {seed} ({}): {} of {} pairs", Pairs::name_of_seed(seed), chosen.len(), pairs.count());
     Ok(())
 }
 

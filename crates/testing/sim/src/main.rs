@@ -97,6 +97,12 @@ struct Options {
     /// With pairs: play only the pair with this number
     #[arg(long)]
     pair: Option<usize>,
+    /// With pairs: play only the seeds whose shape and first fault have this text, such as "Init 1x3: PowerLoss"
+    #[arg(long, default_value = "")]
+    first: String,
+    /// With pairs: play only the pairs whose names end with one of these texts, such as "Crash of Replica"
+    #[arg(long, value_delimiter = ',')]
+    second: Vec<String>,
     /// With pairs: play only one in so many
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     one_in: u64,
@@ -115,7 +121,7 @@ fn find_canary(name: &str) -> Result<(Bug, Plot), String> {
 
 fn main() -> ExitCode {
     let options = Options::parse();
-    let usual = if options.part == Some(Part::Pairs) { Pairs::SEEDS } else { 1_000 };
+    let usual = if options.part == Some(Part::Pairs) { Pairs::seeds() } else { 1_000 };
     let (from, count) = match options.seed {
         Some(seed) => (seed, 1),
         None => (options.from, options.seeds.unwrap_or(options.hours.map_or(usual, |_| u64::MAX))),

@@ -435,8 +435,8 @@ fn run_some_pairs(seeds: impl Iterator<Item = u64>) {
 in_chunks!(
     a_cluster_that_has_its_data_comes_back_after_two_faults,
     run_some_pairs,
-    from_0: (0..Pairs::SEEDS).step_by(6),
-    from_4: (4..Pairs::SEEDS).step_by(6),
+    from_0: (0..Pairs::seeds()).step_by(6),
+    from_4: (4..Pairs::seeds()).step_by(6),
 );
 
 /// An empty primary waits for a replica with a slow disk. A primary wakes during a slow election, or before a frozen replica that has

@@ -3,7 +3,7 @@
 //! ```text
 //!     seed -> layout.rs -> site.rs: the nodes <--- writers.rs: tokens, and which of them were acknowledged
 //!          -> faults.rs ----^  '--> who leads, and who has which tokens --> losses.rs, outages.rs
-//!             or pairs.rs
+//!             or pairs.rs, operator.rs
 //! ```
 //!
 //! The checks know the faults, the replies to the writers, the keys in each node's memory, and where a node sends its clients.
@@ -12,6 +12,7 @@
 mod faults;
 mod layout;
 mod losses;
+mod operator;
 mod outages;
 mod pairs;
 mod site;
@@ -22,6 +23,7 @@ use crate::world::catch_panic;
 use crate::Failure;
 use layout::Layout;
 use losses::Losses;
+use operator::Operator;
 use outages::Outages;
 pub use pairs::Pairs;
 use runtime::simulated::World;
@@ -51,6 +53,7 @@ struct Run {
     writers: Writers,
     losses: Losses,
     outages: Outages,
+    operator: Operator,
     next_tick_us: u64,
 }
 
@@ -58,7 +61,7 @@ impl Run {
     fn new(world: World, layout: Layout) -> Run {
         let site = Site::new(world, layout);
         let (writers, losses, outages) = (Writers::new(&site), Losses::new(&site), Outages::new(&site));
-        Run { site, writers, losses, outages, next_tick_us: 0 }
+        Run { site, writers, losses, outages, operator: Operator::default(), next_tick_us: 0 }
     }
 
     /// Starts the cluster, makes the faults, lets the cluster recover, and judges what it has lost.
@@ -69,7 +72,9 @@ impl Run {
     ) -> Result<Summary, Failure> {
         let result = catch_panic(|| {
             self.site.start_all()?;
-            self.recover()?;
+            if self.site.layout.is_founded() {
+                self.recover()?;
+            }
             play(&mut self)?;
             self.recover()?;
             let lost = self.losses.judge(&self.site, &self.writers)?;
@@ -109,7 +114,7 @@ impl Run {
 
     /// Runs the cluster for so many microseconds.
     fn pass(&mut self, us: u64) -> Result<(), String> {
-        let Run { site, writers, losses, outages, next_tick_us } = self;
+        let Run { site, writers, losses, outages, operator, next_tick_us } = self;
         let end_us = site.now_us() + us;
         while site.now_us() < end_us {
             if site.now_us() >= *next_tick_us {
@@ -121,8 +126,12 @@ impl Run {
             }
             match site.run_until(end_us.min(*next_tick_us))? {
                 Some(Event::Reply { from }) => writers.read(site, from),
-                Some(Event::Loaded) => losses.watch(site),
+                Some(Event::Loaded) => {
+                    losses.watch(site);
+                    operator.watch(site);
+                }
                 Some(Event::Leads { host, is_promoted }) => {
+                    operator.watch(site);
                     losses.begin_term(site, host, is_promoted);
                     outages.note_leader(site, host)?;
                 }

@@ -14,13 +14,11 @@ const DEFAULT_TIMEOUT_S: u64 = 15;
 type Directives = &'static [(&'static str, &'static str)];
 
 /// Any four seeds in a row have all of these. Snapshots are frequent, because a run is short.
-const PERSISTENCE: [Directives; 4] = [
-    &[("appendonly", "yes")],
-    &[("appendonly", "yes"), ("appendfsync", "always")],
-    &[("save", "5 1")],
-    &[("save", "")],
-];
+const PERSISTENCE: [Directives; 4] =
+    [&[("appendonly", "yes")], &[("appendonly", "yes"), ALWAYS], &[("save", "5 1")], &[("save", "")]];
 
+const ALWAYS: (&str, &str) = ("appendfsync", "always");
+const TWO_COPIES: (&str, &str) = ("min-sync-replicas", "1");
 const NO_SYNC_DELAY: (&str, &str) = ("repl-diskless-sync-delay", "0");
 
 /// The node timeout of `ringslot init`, seconds.
@@ -33,10 +31,22 @@ pub(super) enum Recipe {
     Snapshots,
     /// The same with `appendonly yes`.
     Aof,
+    /// `ringslot init`, with `appendfsync everysec` and without `min-sync-replicas`.
+    Everysec,
     /// `ringslot init`
     Init,
     /// `ringslot init --no-sync-commit`
     InitWithoutSync,
+}
+
+impl Recipe {
+    pub fn has_sync_commit(self) -> bool {
+        matches!(self, Recipe::Everysec | Recipe::Init)
+    }
+
+    pub fn has_cluster_join(self) -> bool {
+        !matches!(self, Recipe::Snapshots | Recipe::Aof)
+    }
 }
 
 /// A kind of cluster that people run. If it has an even number of nodes in fewer than three shards, a witness is added.
@@ -47,18 +57,32 @@ pub(super) struct Shape {
     pub replicas: usize,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Layout {
     pub shards: usize,
     /// The shard in which each host begins. The first hosts are the primaries.
     pub homes: Vec<usize>,
     /// The host that only votes. Its home means nothing.
     pub witness: Option<usize>,
+    /// The host that plays the part of each of these hosts. That is the same one, unless the nodes choose their roles.
+    pub cast: Vec<usize>,
+    /// The hosts that start without a nodes.conf, and that no other node knows.
+    pub newcomers: Vec<usize>,
     pub node_timeout_us: u64,
     directives: Vec<(&'static str, &'static str)>,
 }
 
 impl Layout {
+    fn new(
+        shards: usize,
+        homes: Vec<usize>,
+        timeout_s: u64,
+        directives: Vec<(&'static str, &'static str)>,
+    ) -> Layout {
+        let (cast, node_timeout_us) = ((0..homes.len()).collect(), timeout_s * SECOND_US);
+        Layout { shards, homes, witness: None, cast, newcomers: Vec::new(), node_timeout_us, directives }
+    }
+
     /// Returns a cluster of 3 to 12 nodes. Its first shard, which gets most faults, has up to three replicas.
     pub fn any(world: &World, seed: u64) -> Layout {
         let choose = |values: &[u64]| values[world.random_below(values.len() as u64) as usize];
@@ -78,19 +102,14 @@ impl Layout {
         if world.random_below(3) == 0 {
             directives.push(NO_SYNC_DELAY);
         }
-        Layout { shards, homes, witness: None, node_timeout_us: timeout_s * SECOND_US, directives }
+        Layout::new(shards, homes, timeout_s, directives)
     }
 
     /// Returns a cluster of so many nodes, with the default node timeout, and one or two replicas for each primary.
     pub fn large(seed: u64, nodes: usize) -> Layout {
         let shards = nodes / if seed % 5 == 4 { 3 } else { 2 };
-        Layout {
-            shards,
-            homes: (0..nodes).map(|host| host % shards).collect(),
-            witness: None,
-            node_timeout_us: DEFAULT_TIMEOUT_S * SECOND_US,
-            directives: [PERSISTENCE[seed as usize % PERSISTENCE.len()], &[NO_SYNC_DELAY]].concat(),
-        }
+        let directives = [PERSISTENCE[seed as usize % PERSISTENCE.len()], &[NO_SYNC_DELAY]].concat();
+        Layout::new(shards, (0..nodes).map(|host| host % shards).collect(), DEFAULT_TIMEOUT_S, directives)
     }
 
     /// Returns a cluster of this shape.
@@ -100,7 +119,7 @@ impl Layout {
         let witness = (shards < 3 && homes.len().is_multiple_of(2)).then_some(homes.len());
         homes.extend(witness.map(|_| 0));
         let mut directives = Vec::from_iter((recipe != Recipe::Snapshots).then_some(("appendonly", "yes")));
-        if matches!(recipe, Recipe::Init | Recipe::InitWithoutSync) {
+        if recipe.has_cluster_join() {
             directives.extend([
                 ("cluster-join", ALL_HOSTS),
                 ("cluster-shards", COUNTS[shards]),
@@ -110,8 +129,33 @@ impl Layout {
         }
         // Nodes that found a small cluster by themselves do the same.
         directives.extend((shards < 3).then_some(("cluster-replicas-vote", "yes")));
-        directives.extend((recipe == Recipe::Init).then_some(("sync-commit", "yes")));
-        Layout { shards, homes, witness, node_timeout_us: TIMEOUT_OF_INIT_S * SECOND_US, directives }
+        directives.extend(recipe.has_sync_commit().then_some(("sync-commit", "yes")));
+        if recipe == Recipe::Init {
+            directives.push(ALWAYS);
+            directives.extend((replicas > 1).then_some(TWO_COPIES));
+        }
+        Layout { witness, ..Layout::new(shards, homes, TIMEOUT_OF_INIT_S, directives) }
+    }
+
+    /// Leaves the first replica of the first shard out of the cluster. Its first sync begins without a delay.
+    pub fn leave_replica_out(&mut self) {
+        self.newcomers.push(self.shards);
+        self.directives.push(NO_SYNC_DELAY);
+    }
+
+    /// Returns whether all nodes have their roles from the start.
+    pub fn is_founded(&self) -> bool {
+        self.newcomers.is_empty()
+    }
+
+    /// Returns whether a copy outlasts a power loss.
+    pub fn fsyncs_always(&self) -> bool {
+        self.directives.contains(&ALWAYS)
+    }
+
+    /// Returns how many nodes of a shard must have a write before it is acknowledged.
+    pub fn fewest_copies(&self) -> usize {
+        1 + usize::from(self.directives.contains(&TWO_COPIES))
     }
 
     pub fn has_sync_commit(&self) -> bool {
@@ -132,7 +176,8 @@ impl Layout {
         keys.find(|key| self.slots(shard).contains(&slot_of(key.as_bytes()).index())).expect("it has slots")
     }
 
-    pub fn config(&self, host: HostId, cores: u64) -> Config {
+    /// Returns the configuration of a host. If it `loads_slowly`, a load goes on only when `key-load-delay` is set to 0.
+    pub fn config(&self, host: HostId, cores: u64, loads_slowly: bool) -> Config {
         let own = [
             ("port", PORT.to_string()),
             ("bind", host.ip().to_string()),
@@ -141,6 +186,7 @@ impl Layout {
             ("cluster-node-timeout", (self.node_timeout_us / 1_000).to_string()),
             ("cluster-witness", if self.witness == Some(host.0) { "yes" } else { "no" }.to_owned()),
             ("cores", cores.to_string()),
+            ("key-load-delay", if loads_slowly { i32::MAX } else { 0 }.to_string()),
         ];
         config_of(
             own.into_iter().chain(self.directives.iter().map(|&(name, value)| (name, value.to_owned()))),
@@ -161,7 +207,8 @@ impl Layout {
             };
             format!("{} {address},,tls-port=0,shard-id={epoch:040} {flag}{role}\n", names[host])
         };
-        let lines: String = self.homes.iter().enumerate().map(line).collect();
+        let known = self.homes.iter().enumerate().filter(|(host, _)| !self.newcomers.contains(host));
+        let lines: String = known.map(line).collect();
         format!("{lines}vars currentEpoch {} lastVoteEpoch 0\n", self.shards)
     }
 }

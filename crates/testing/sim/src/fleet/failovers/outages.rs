@@ -7,7 +7,8 @@
 //! 3. While all disks of a shard are sick and nothing else happens, no node gets back the role that it has given away.
 //!
 //! Rule 1 needs all shards, because by default a cluster does not serve without one of them. It does not apply while single
-//! links are bad, while a node shuts down, or while fsyncs take seconds. With sync commit, only members have a current copy.
+//! links are bad, while a node shuts down, or while fsyncs take seconds. With sync commit, only members have a current copy,
+//! and `min-sync-replicas` may ask for a second sound node.
 
 use super::losses::FAST_LOSS_US;
 use super::seconds;
@@ -151,8 +152,10 @@ impl Outages {
             )
         };
         let is_sound = |host: usize| site.nodes[host].is_sound();
-        let has_candidate =
-            |shard| site.members(shard).any(|host| is_sound(host) && self.is_current(site, host));
+        let has_candidate = |shard| {
+            let sound = || site.members(shard).filter(|&host| is_sound(host));
+            sound().any(|host| self.is_current(site, host)) && sound().count() >= site.layout.fewest_copies()
+        };
         !site.nodes.iter().any(|node| node.has(is_unclear))
             && site.most_of_all_voters(is_sound)
             && (0..self.shards.len()).all(has_candidate)
@@ -173,6 +176,11 @@ impl Outages {
     /// Returns whether all shards have acknowledged a write after this time.
     pub fn have_served_since(&self, since_us: u64) -> bool {
         self.shards.iter().all(|shard| shard.served_us > since_us)
+    }
+
+    /// Returns whether one shard has done that.
+    pub fn has_served_since(&self, shard: usize, since_us: u64) -> bool {
+        self.shards[shard].served_us > since_us
     }
 
     /// Returns whether a host has led its shard at any time.

@@ -7,150 +7,76 @@
 //! The rules of `losses.rs` and `outages.rs` hold in each run, and so do these:
 //!
 //! 1. If a majority of the voters runs, and each shard has a running node that can know that it has all writes, all shards serve.
-//!    Without sync commit, a former primary with data is enough.
+//!    Without sync commit, a former primary with data is enough. A node with a full disk votes and holds a copy, but each shard needs
+//!    one working disk, and the copies that `min-sync-replicas` asks for.
 //! 2. An orderly stop ends no worse than `kill -9` at the same moment: it leaves no shard down, and loses no earlier write, unless
 //!    the kill does. A shard may stay down if it keeps writes that the kill loses. With sync commit, it may also if the nodes that
 //!    run lack an acknowledged write.
-//! 3. If the first fault hits a primary, and all nodes come back with their AOF, only the last writes before a crash are lost. On a
+//! 3. If the first fault hits a primary, and all nodes come back with their whole AOF, only the last writes before a crash are lost. On a
 //!    slow disk, a primary takes longer than the node timeout to start, so the crash of its replica counts, too. With sync commit, no
-//!    write is ever lost.
+//!    write is ever lost, and no operator is needed. The exception is a power loss of all members without `appendfsync always`.
+//! 4. An operator forces a shard to serve that is down while one of its nodes loads, or after such a power loss. That loses no write
+//!    which a running or a loading node has (`operator.rs`).
+//! 5. When the last passing trouble is over, the shards need few elections, however slow the disks are.
+//! 6. A node becomes a member only when a restart would find its copy (`site.rs`).
 //!
 //! Nodes with the same part get the same faults, so only one of them is tried.
 
+mod fault;
+
 use super::layout::{Layout, Recipe, Shape};
 use super::losses::FAST_LOSS_US;
-use super::site::{Site, Trouble, LASTING};
+use super::site::{Node, Site, Trouble};
 use super::writers::Write;
 use super::{seconds, Run};
 use crate::fleet::{Summary, SECOND_US};
 use crate::Failure;
+use fault::{Fault, Kind, Victim, IN_TURN_US, REBOOT_US, RESTART_US};
 use runtime::simulated::World;
 
-const SHAPES: [Shape; 9] = [
+const SHAPES: [Shape; 16] = [
     Shape { recipe: Recipe::Snapshots, shards: 3, replicas: 1 },
     Shape { recipe: Recipe::Aof, shards: 3, replicas: 1 },
+    Shape { recipe: Recipe::Everysec, shards: 1, replicas: 2 },
+    Shape { recipe: Recipe::Everysec, shards: 1, replicas: 1 },
+    Shape { recipe: Recipe::Everysec, shards: 2, replicas: 1 },
+    Shape { recipe: Recipe::Everysec, shards: 3, replicas: 1 },
+    Shape { recipe: Recipe::InitWithoutSync, shards: 1, replicas: 2 },
+    Shape { recipe: Recipe::InitWithoutSync, shards: 1, replicas: 1 },
+    Shape { recipe: Recipe::InitWithoutSync, shards: 3, replicas: 1 },
+    Shape { recipe: Recipe::InitWithoutSync, shards: 2, replicas: 1 },
     Shape { recipe: Recipe::Init, shards: 1, replicas: 2 },
     Shape { recipe: Recipe::Init, shards: 1, replicas: 1 },
     Shape { recipe: Recipe::Init, shards: 2, replicas: 1 },
     Shape { recipe: Recipe::Init, shards: 3, replicas: 1 },
-    Shape { recipe: Recipe::InitWithoutSync, shards: 1, replicas: 2 },
-    Shape { recipe: Recipe::InitWithoutSync, shards: 1, replicas: 1 },
-    Shape { recipe: Recipe::InitWithoutSync, shards: 3, replicas: 1 },
+    Shape { recipe: Recipe::Init, shards: 2, replicas: 2 },
+    Shape { recipe: Recipe::Init, shards: 3, replicas: 2 },
 ];
 
-/// How long a node is down after a first fault, microseconds. It is back within the node timeout, as when a supervisor starts it.
-const RESTART_US: u64 = 4 * SECOND_US;
-/// The same after a second fault, as when its host boots. A pause and a full disk last as long.
-const REBOOT_US: u64 = 12 * SECOND_US;
-/// How long a supervisor waits after SIGTERM, microseconds.
-const GRACE_US: u64 = 30 * SECOND_US;
-/// The time between the faults of all hosts, microseconds. The replicas come first.
-const IN_TURN_US: u64 = 100_000;
-const SLOW_FSYNC_US: u64 = 3 * SECOND_US;
-/// Steps that are closer together count as one, microseconds.
+/// Steps that are closer together count as one, microseconds. A founding takes its steps much faster.
 const SAME_STEP_US: u64 = 20_000;
+const SAME_FOUNDING_STEP_US: u64 = 200;
+/// The middle of a longer time between two steps is a step, too; microseconds.
+const LONG_WAIT_US: u64 = 2 * SECOND_US;
 /// Rule 1: within how many node timeouts the shards serve, and the same with slow fsyncs. A stale copy waits for ten.
 const SERVES_WITHIN: u64 = 14;
 const SERVES_SLOWLY_WITHIN: u64 = 40;
+/// Rule 4: for how long nothing has happened when the operator acts, microseconds.
+const OPERATOR_US: u64 = 8 * SECOND_US;
+/// Rule 5: so many elections are too many, beside one for each shard.
+const SPARE_ELECTIONS: u64 = 2;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    Crash,
-    Stop,
-    CrashForGood,
-    StopForGood,
-    Pause,
-    FullDisk,
-    SlowFsyncs,
-}
-
-/// The node that a fault hits, by its part at the beginning of the run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Victim {
-    /// The primary of the first shard.
-    Primary,
-    /// Its first replica.
-    Replica,
-    /// A further voter: another primary, the second replica, or the witness.
-    Voter,
-    All,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Fault(Kind, Victim);
-
-/// The number of different faults.
-const FAULTS: usize = 3 * 7 + 4;
-
-impl Fault {
-    fn all() -> impl Iterator<Item = Fault> {
-        use Kind::{Crash, CrashForGood, FullDisk, Pause, SlowFsyncs, Stop, StopForGood};
-        let kinds = [Crash, Stop, CrashForGood, StopForGood, Pause, FullDisk, SlowFsyncs];
-        let on_one =
-            [Victim::Primary, Victim::Replica, Victim::Voter].map(|it| kinds.map(|kind| Fault(kind, it)));
-        on_one
-            .into_iter()
-            .flatten()
-            .chain([Crash, Stop, FullDisk, SlowFsyncs].map(|kind| Fault(kind, Victim::All)))
-    }
-
-    fn hosts(self, layout: &Layout) -> Vec<usize> {
-        match self.1 {
-            Victim::Primary => vec![0],
-            Victim::Replica => vec![layout.shards],
-            Victim::Voter => vec![if layout.shards == 1 { 2 } else { 1 }],
-            Victim::All => (0..layout.homes.len()).rev().collect(),
-        }
-    }
-
-    /// Returns whether this fault would change anything now.
-    fn matters(self, site: &Site) -> bool {
-        let matters = |host: usize| {
-            let node = &site.nodes[host];
-            match self.0 {
-                Kind::SlowFsyncs => !node.has(|it| matches!(it, Trouble::SlowFsyncs(_))),
-                Kind::CrashForGood => true,
-                Kind::Crash => node.is_up(),
-                Kind::FullDisk => node.is_up() && !node.has_sick_disk(),
-                Kind::Stop | Kind::StopForGood => node.runs() && !node.has(|it| it == Trouble::Stopping),
-                Kind::Pause => node.runs(),
-            }
-        };
-        self.hosts(&site.layout).into_iter().any(matters)
-    }
-
-    /// Returns `kill -9` of the same nodes, if this is an orderly stop.
-    fn as_kill(self) -> Option<Fault> {
-        match self.0 {
-            Kind::Stop => Some(Fault(Kind::Crash, self.1)),
-            Kind::StopForGood => Some(Fault(Kind::CrashForGood, self.1)),
-            _ => None,
-        }
-    }
-
-    fn is_for_good(self) -> bool {
-        matches!(self.0, Kind::CrashForGood | Kind::StopForGood)
-    }
-
-    /// Makes the fault. A node that comes back is down for so many microseconds.
-    fn make(self, run: &mut Run, down_us: u64) -> Result<(), String> {
-        for (turn, host) in self.hosts(&run.site.layout).into_iter().enumerate() {
-            run.pass(if turn == 0 { 0 } else { IN_TURN_US })?;
-            let site = &mut run.site;
-            let ends = !matches!(self.0, Kind::Pause | Kind::FullDisk | Kind::SlowFsyncs);
-            if ends && (self.is_for_good() || site.nodes[host].is_up()) {
-                site.begin(host, Trouble::Unattended, if self.is_for_good() { LASTING } else { down_us });
-            }
-            match self.0 {
-                Kind::Crash | Kind::CrashForGood => site.afflict(host, Trouble::Killed, 0),
-                Kind::Stop | Kind::StopForGood => site.afflict(host, Trouble::Stopping, GRACE_US),
-                Kind::Pause => site.afflict(host, Trouble::Paused, REBOOT_US),
-                Kind::FullDisk => site.afflict(host, Trouble::FullDisk, REBOOT_US),
-                Kind::SlowFsyncs => site.begin(host, Trouble::SlowFsyncs(SLOW_FSYNC_US), LASTING),
-            }
-        }
-        Ok(())
-    }
+/// Returns the shape and the first fault of each seed.
+fn beginnings() -> Vec<(Shape, Fault)> {
+    let in_each_shape = |group: Vec<Fault>| {
+        SHAPES.into_iter().flat_map(move |shape| group.clone().into_iter().map(move |first| (shape, first)))
+    };
+    let can_be = |&(shape, first): &(Shape, Fault)| match first.0 {
+        Kind::Founding => shape.recipe.has_cluster_join(),
+        Kind::Addition => !shape.recipe.has_cluster_join(),
+        _ => true,
+    };
+    Fault::groups().into_iter().flat_map(in_each_shape).filter(can_be).collect()
 }
 
 /// Two faults, and the microseconds between them.
@@ -183,41 +109,63 @@ struct Outcome {
 pub struct Pairs {
     seed: u64,
     shape: Shape,
+    /// The layout before the first fault.
+    layout: Layout,
     pairs: Vec<Pair>,
 }
 
 impl Pairs {
-    /// So many seeds in a row have each shape with each first fault. Further seeds repeat them with other timings.
-    pub const SEEDS: u64 = (SHAPES.len() * FAULTS) as u64;
+    /// Returns how many seeds in a row have each shape with each first fault. Further seeds repeat them with other timings.
+    pub fn seeds() -> u64 {
+        beginnings().len() as u64
+    }
+
+    /// Returns the shape and the first fault of a seed, as in `Init 1x3: Crash of Primary`.
+    pub fn name_of_seed(seed: u64) -> String {
+        let (Shape { recipe, shards, replicas }, first) = beginnings()[(seed % Pairs::seeds()) as usize];
+        format!("{recipe:?} {shards}x{}: {first}", 1 + replicas)
+    }
 
     /// Plays the first fault of a seed alone, to find the steps of the recovery from it.
     pub fn of(seed: u64) -> Result<Pairs, Failure> {
-        let shape = SHAPES[seed as usize / FAULTS % SHAPES.len()];
-        let first = Fault::all().nth(seed as usize % FAULTS).expect("there are so many");
-        let mut found = Pairs { seed, shape, pairs: Vec::new() };
+        let (shape, first) = beginnings()[(seed % Pairs::seeds()) as usize];
+        let mut layout = Layout::of(shape);
+        match first.0 {
+            Kind::Founding => layout.newcomers = layout.cast.clone(),
+            Kind::Addition => layout.leave_replica_out(),
+            _ => {}
+        }
+        let mut found = Pairs { seed, shape, layout, pairs: Vec::new() };
         let mut steps_us = vec![0];
         found.new_run().judge(seed, |run| {
             let began_us = begin(run, first)?;
             await_service(run, shape)?;
             let end_us = run.site.now_us() + 2 * SECOND_US;
             run.pass_while(|run| run.site.now_us() < end_us)?;
+            if first.0 == Kind::Founding {
+                run.recover()?;
+                found.layout.cast = cast_of(&run.site);
+            }
             steps_us.extend(run.site.steps_us.iter().filter_map(|us| (us + 1).checked_sub(began_us)));
-            steps_us.push(end_us - began_us);
-            run.site.repair();
-            Ok(())
+            steps_us.push(run.site.now_us().max(end_us) - began_us);
+            repair(run).map(drop)
         })?;
-        steps_us.dedup_by(|later, earlier| *later < *earlier + SAME_STEP_US);
+        let same_us = if found.layout.is_founded() { SAME_STEP_US } else { SAME_FOUNDING_STEP_US };
+        steps_us.dedup_by(|later, earlier| *later < *earlier + same_us);
+        let long_waits = steps_us.windows(2).filter(|ends| ends[1] - ends[0] > LONG_WAIT_US);
+        steps_us.extend(long_waits.map(|ends| ends[0].midpoint(ends[1])).collect::<Vec<_>>());
+        steps_us.sort_unstable();
         let mut pairs = Vec::new();
         found.new_run().judge(seed, |run| {
             let began_us = begin(run, first)?;
             for after_us in steps_us {
                 run.pass((began_us + after_us).saturating_sub(run.site.now_us()))?;
                 let is_new = |second: &Fault| !(first.is_for_good() && first.1 == second.1);
-                let faults = Fault::all().filter(|second| second.matters(&run.site) && is_new(second));
+                let faults = Fault::groups().into_iter().flatten();
+                let faults = faults.filter(|second| second.matters(&run.site) && is_new(second));
                 pairs.extend(faults.map(|second| Pair { first, after_us, second }));
             }
-            run.site.repair();
-            Ok(())
+            repair(run).map(drop)
         })?;
         found.pairs = pairs;
         Ok(found)
@@ -230,11 +178,8 @@ impl Pairs {
 
     /// Returns the shape and the faults of the pair with this number.
     pub fn name(&self, number: usize) -> String {
-        let (Shape { recipe, shards, replicas }, Pair { first, after_us, second }) =
-            (self.shape, self.pairs[number]);
-        let (first, second) =
-            (format!("{:?} of {:?}", first.0, first.1), format!("{:?} of {:?}", second.0, second.1));
-        format!("{recipe:?} {shards}x{}: {first}, after {} s {second}", 1 + replicas, seconds(after_us))
+        let Pair { after_us, second, .. } = self.pairs[number];
+        format!("{}, after {} s {second}", Pairs::name_of_seed(self.seed), seconds(after_us))
     }
 
     /// Returns the numbers of the pairs whose names end with this text.
@@ -265,25 +210,27 @@ impl Pairs {
     }
 
     fn new_run(&self) -> Run {
-        Run::new(World::new(self.seed), Layout::of(self.shape))
+        Run::new(World::new(self.seed), self.layout.clone())
     }
 
-    /// Makes the second fault, and checks rules 1 and 3.
+    /// Makes the second fault, and checks the rules that need no second run.
     fn finish(&self, run: &mut Run, pair: Pair) -> Result<Outcome, String> {
         let second_us = run.site.now_us();
         pair.second.make(run, REBOOT_US)?;
         let serves = await_service(run, self.shape)?;
         let has_all_writes = each_shard_has(run, |host| has_all_writes(run, host));
-        run.site.repair();
-        run.recover()?;
-        self.check_losses(run, pair)?;
+        let has_lost_members = repair(run)?;
+        lost(run).try_for_each(|write| run.operator.check_loss(write))?;
+        if !has_lost_members {
+            self.check_losses(run, pair)?;
+        }
         let lost_before = lost(run).filter(|write| write.acknowledged_us < second_us).count();
         Ok(Outcome { serves, has_all_writes, lost_before })
     }
 
     /// Rule 2. After a stop of one node, a recovery has other steps than after a kill, so a later fault could not hit the same one.
     fn compare_with_kills(&self, pair: Pair, stopped: Outcome) -> Result<(), String> {
-        let is_down = !stopped.serves && (stopped.has_all_writes || self.shape.recipe != Recipe::Init);
+        let is_down = !stopped.serves && (stopped.has_all_writes || !self.shape.recipe.has_sync_commit());
         let first =
             pair.first.as_kill().filter(|first| first.1 == Victim::All && pair.after_us < RESTART_US / 2);
         let twins = [
@@ -310,7 +257,8 @@ impl Pairs {
 
     /// Rule 3.
     fn check_losses(&self, run: &Run, Pair { first, second, .. }: Pair) -> Result<(), String> {
-        let all_return = first.1 == Victim::Primary && !first.is_for_good() && !second.is_for_good();
+        let keeps_aof = |fault: Fault| !fault.is_for_good() && fault.0 != Kind::PowerLoss;
+        let all_return = first.1 == Victim::Primary && keeps_aof(first) && keeps_aof(second);
         let is_before_crash = |write: &Write| {
             let starts_late = first.0 == Kind::SlowFsyncs && second == Fault(Kind::Crash, Victim::All);
             let without_replica_us = if starts_late { IN_TURN_US * self.shape.shards as u64 } else { 0 };
@@ -318,7 +266,7 @@ impl Pairs {
             run.site.nodes[write.host].crashes_us.iter().any(|at_us| moment.contains(at_us))
         };
         let is_promised = |write: &&Write| match self.shape.recipe {
-            Recipe::Init => true,
+            Recipe::Everysec | Recipe::Init => true,
             Recipe::Aof | Recipe::InitWithoutSync => all_return && !is_before_crash(write),
             Recipe::Snapshots => false,
         };
@@ -341,34 +289,100 @@ fn begin(run: &mut Run, first: Fault) -> Result<u64, String> {
     Ok(run.site.now_us())
 }
 
-/// Waits until the passing troubles are over, and all shards serve. Returns whether they do. Fails if that breaks rule 1.
+/// Returns which host has got the part of each host in a layout that is founded.
+fn cast_of(site: &Site) -> Vec<usize> {
+    let of_part = |part: usize| {
+        let (shard, rank) = (site.layout.homes[part], part / site.layout.shards);
+        let replicas = site.members(shard).filter(|&host| host != site.leaders[shard]);
+        let host = [site.leaders[shard]].into_iter().chain(replicas).nth(rank);
+        host.filter(|_| site.layout.witness != Some(part)).unwrap_or(part)
+    };
+    (0..site.nodes.len()).map(of_part).collect()
+}
+
+/// Waits until the passing troubles are over, and all shards serve. Returns whether they do. Fails if that breaks rule 1 or 5.
 fn await_service(run: &mut Run, shape: Shape) -> Result<bool, String> {
-    run.pass_while(|run| run.site.has_passing_troubles())?;
-    let is_slow = run.site.nodes.iter().any(|node| node.has(|it| matches!(it, Trouble::SlowFsyncs(_))));
+    outlast_troubles(run)?;
+    let is_slow = run.site.nodes.iter().any(Node::has_slow_fsyncs);
     let patience_us =
         run.site.layout.node_timeout_us * if is_slow { SERVES_SLOWLY_WITHIN } else { SERVES_WITHIN };
     let serves = |run: &Run| run.outages.have_served_since(run.site.disturbed_us + SECOND_US);
     // A node that has just been started may still load its files.
-    let has_voters = |run: &Run| run.site.most_of_all_voters(|host| run.site.nodes[host].is_up());
-    let has_nodes =
-        |run: &Run| (0..shape.shards).all(|it| run.site.members(it).any(|host| run.site.nodes[host].is_up()));
+    let is_up = |node: &Node| node.is_up() && !node.has(|it| it == Trouble::Paused);
+    let has_voters = |run: &Run| run.site.most_of_all_voters(|host| is_up(&run.site.nodes[host]));
+    let has_nodes = |run: &Run| (0..shape.shards).all(|shard| can_take_writes(&run.site, shard, is_up));
     let is_patient = |run: &Run| run.site.now_us() < run.site.disturbed_us + patience_us;
+    let epoch = run.site.epoch();
     run.pass_while(|run| {
         run.site.has_passing_troubles()
             || !serves(run) && has_voters(run) && has_nodes(run) && is_patient(run)
     })?;
     run.await_keys()?;
-    let is_enough = |host| match shape.recipe {
-        Recipe::Init => run.site.may_lead(host) && has_all_writes(run, host),
-        _ => {
-            run.outages.is_current(&run.site, host)
-                || run.outages.has_led(&run.site, host) && !run.site.copy_of(host).is_empty()
+    let is_enough = |host: usize| {
+        let node = &run.site.nodes[host];
+        match shape.recipe.has_sync_commit() {
+            true => run.site.may_lead(host) && has_all_writes(run, host),
+            false => {
+                run.outages.is_current(&run.site, host)
+                    || run.outages.has_led(&run.site, host) && !run.site.copy_of(host).is_empty()
+                    || node.has_synced && run.writers.acknowledged(node.shard).is_empty()
+            }
         }
     };
-    match !serves(run) && has_voters(run) && each_shard_has(run, is_enough) {
-        true => Err(format!("the cluster has its data, and is still down at {}", seconds(run.site.now_us()))),
-        false => Ok(serves(run)),
+    let elections = run.site.epoch().saturating_sub(epoch);
+    let at = seconds(run.site.now_us());
+    match serves(run) {
+        false if has_voters(run) && has_nodes(run) && each_shard_has(run, is_enough) => {
+            Err(format!("the cluster has its data, and is still down at {at}"))
+        }
+        true if run.site.layout.is_founded() && elections >= shape.shards as u64 + SPARE_ELECTIONS => {
+            Err(format!("the cluster needs {elections} elections, and serves at {at}"))
+        }
+        serves => Ok(serves),
     }
+}
+
+/// Rule 1: returns whether such nodes of a shard have a working disk, and can hold as many copies as a write needs.
+fn can_take_writes(site: &Site, shard: usize, is_up: impl Fn(&Node) -> bool) -> bool {
+    let up = || site.members(shard).filter(|&host| is_up(&site.nodes[host]));
+    let has_disk = |host: &usize| !site.nodes[*host].has_sick_disk();
+    let copies = up().filter(|host| has_disk(host) || site.may_lead(*host)).count();
+    up().any(|host| has_disk(&host))
+        && copies >= site.layout.fewest_copies()
+        && !site.has_lost_all_members(shard)
+}
+
+/// Waits until the passing troubles are over. The operator of rule 4 acts once meanwhile, when nothing but loads is going to end.
+fn outlast_troubles(run: &mut Run) -> Result<(), String> {
+    let stuck_shard = |run: &Run| {
+        let site = &run.site;
+        let is_stuck = |&shard: &usize| {
+            site.members(shard).any(|host| site.nodes[host].loads())
+                && !site.members(shard).any(|host| site.nodes[host].has(|it| it == Trouble::Paused))
+                && !run.outages.has_served_since(shard, site.disturbed_us)
+                && !run.writers.acknowledged(shard).is_empty()
+        };
+        (0..site.layout.shards).find(is_stuck).filter(|_| site.now_us() > site.disturbed_us + OPERATOR_US)
+    };
+    run.pass_while(|run| run.site.has_passing_troubles() && stuck_shard(run).is_none())?;
+    stuck_shard(run).into_iter().try_for_each(|shard| run.force_service(shard))?;
+    run.pass_while(|run| run.site.has_passing_troubles())
+}
+
+/// Ends the lasting troubles, and waits until the cluster is calm. Returns whether a shard had lost all members, so that the operator
+/// had to accept the loss.
+fn repair(run: &mut Run) -> Result<bool, String> {
+    run.site.repair();
+    let is_lost = |run: &Run, shard: usize| run.site.has_lost_all_members(shard);
+    if (0..run.site.layout.shards).any(|shard| is_lost(run, shard)) {
+        run.pass_while(|run| {
+            run.site.has_passing_troubles() || run.site.now_us() < run.site.disturbed_us + OPERATOR_US
+        })?;
+    }
+    let lost: Vec<usize> = (0..run.site.layout.shards).filter(|&shard| is_lost(run, shard)).collect();
+    lost.iter().try_for_each(|&shard| run.force_service(shard))?;
+    run.recover()?;
+    Ok(!lost.is_empty())
 }
 
 /// Returns whether something is true of a running node in each shard.

@@ -8,7 +8,7 @@ use crate::fleet::connection::Connection;
 use crate::fleet::host::Host;
 use crate::fleet::{Summary, SECOND_US};
 use commands::facts::Scale;
-use runtime::control::{replace_file, Durability};
+use runtime::control::{read_file, replace_file, Durability};
 use runtime::simulated::{Crash, Ending, HostId, World};
 use slot::slot_of;
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,6 +41,8 @@ pub(super) enum Trouble {
     SlowDisk(u64),
     /// Each fsync takes so much longer.
     SlowFsyncs(u64),
+    /// A load of the next process does not end.
+    SlowLoad,
 }
 
 /// The role of a node, as its clients see it.
@@ -70,6 +72,8 @@ pub(super) struct Node {
     pub joined_us: u64,
     /// When its processes have ended.
     pub crashes_us: Vec<u64>,
+    /// Whether this process has had a link to a primary, with all its data.
+    pub has_synced: bool,
     /// The troubles of the host, each with the time of its end.
     troubles: BTreeMap<Trouble, u64>,
     /// Whether the node had no slots when it was seen last.
@@ -93,6 +97,14 @@ impl Node {
     /// Returns whether the node has loaded its files, and is not paused.
     pub fn runs(&self) -> bool {
         self.role != Role::Absent && !self.has(|it| it == Trouble::Paused)
+    }
+
+    pub fn loads(&self) -> bool {
+        self.is_up() && self.role == Role::Absent
+    }
+
+    pub fn has_slow_fsyncs(&self) -> bool {
+        self.has(|it| matches!(it, Trouble::SlowFsyncs(_)))
     }
 
     pub fn has_sick_disk(&self) -> bool {
@@ -125,6 +137,8 @@ pub(super) struct Site {
     pub leaders: Vec<usize>,
     /// With sync commit, the record that a leader of each shard has shown last.
     records: Vec<cluster::SyncStatus>,
+    /// The names of the copies that a power loss has ended, because their AOF is not fsynced for each write.
+    ended_copies: BTreeSet<u64>,
     /// When anything has happened to a node of the first shard that the story tells.
     pub steps_us: Vec<u64>,
     /// The key of each shard to which the writers append.
@@ -149,15 +163,18 @@ impl Site {
             let host = Host::new(world.add_host());
             let text = layout.nodes_conf(number, &names);
             let save = || replace_file(Path::new("nodes.conf"), text.as_bytes(), Durability::PowerLoss);
-            world.on(host.id, save).expect("the disk works");
+            if !layout.newcomers.contains(&number) {
+                world.on(host.id, save).expect("the disk works");
+            }
             Node {
                 host,
                 role: Role::Absent,
                 shard,
                 joined_us: 0,
                 crashes_us: Vec::new(),
+                has_synced: false,
                 troubles: BTreeMap::new(),
-                was_replica: number != shard,
+                was_replica: number != shard || layout.newcomers.contains(&number),
                 has_led: false,
                 routing_version: 0,
                 outlook: (false, 0),
@@ -168,6 +185,7 @@ impl Site {
             nodes: layout.homes.iter().enumerate().map(node).collect(),
             leaders: (0..layout.shards).collect(),
             records: vec![Default::default(); layout.shards],
+            ended_copies: BTreeSet::new(),
             steps_us: Vec::new(),
             keys: (0..layout.shards).map(|shard| layout.key("tokens:", shard)).collect(),
             disturbed_us: world.now_us(),
@@ -202,8 +220,29 @@ impl Site {
     /// Returns whether sync commit allows a node to lead its shard, or is off.
     pub fn may_lead(&self, host: usize) -> bool {
         let node = &self.nodes[host];
-        !self.layout.has_sync_commit()
-            || self.records[node.shard].members.iter().any(|member| member.node.to_string() == node.host.name)
+        let is_it = |member: &cluster::Member| {
+            member.node.to_string() == node.host.name && !self.ended_copies.contains(&member.copy)
+        };
+        !self.layout.has_sync_commit() || self.records[node.shard].members.iter().any(is_it)
+    }
+
+    /// Returns whether power losses have ended the copies of all members of a shard.
+    pub fn has_lost_all_members(&self, shard: usize) -> bool {
+        let members = &self.records[shard].members;
+        !members.is_empty() && members.iter().all(|member| self.ended_copies.contains(&member.copy))
+    }
+
+    /// Returns the highest epoch that a node has stored. Each election takes a new one.
+    pub fn epoch(&self) -> u64 {
+        let of_host = |host| {
+            let text = self.file(host, "nodes.conf")?;
+            text.split_once("vars currentEpoch ")?.1.split(' ').next()?.parse().ok()
+        };
+        (0..self.nodes.len()).filter_map(of_host).max().unwrap_or(0)
+    }
+
+    fn file(&self, host: usize, name: &str) -> Option<String> {
+        String::from_utf8(self.world.on(HostId(host), || read_file(Path::new(name))).ok()?).ok()
     }
 
     /// Returns whether something is true of a majority of the voters. With one or two shards all nodes vote, and otherwise
@@ -253,18 +292,32 @@ impl Site {
         Connection::open(&self.world, Some(HostId(WRITERS + host)), self.nodes[host].host.address())
     }
 
+    pub fn connect_operator(&self, host: usize) -> Option<Connection> {
+        Connection::open(&self.world, None, self.nodes[host].host.address())
+    }
+
+    /// Keeps a connection open until the run ends.
+    pub fn keep_open(&mut self, connection: Connection) {
+        self.operators.push(connection);
+    }
+
     /// Sends a command to a node, unless that does not run.
     pub fn send(&mut self, host: usize, command: &[&str]) {
-        let open = || Connection::open(&self.world, None, self.nodes[host].host.address());
-        if let Some(mut connection) = self.nodes[host].runs().then(open).flatten() {
+        if self.nodes[host].runs() {
+            self.send_if_up(host, command);
+        }
+    }
+
+    fn send_if_up(&mut self, host: usize, command: &[&str]) {
+        if let Some(mut connection) = self.connect_operator(host) {
             connection.send(command);
-            self.operators.push(connection);
+            self.keep_open(connection);
             let shown: Vec<String> = command.iter().map(|argument| format!("{argument:.40}")).collect();
             self.disturb(host, format!("gets {}", shown.join(" ")));
         }
     }
 
-    fn log(&mut self, host: usize, what: String) {
+    pub fn log(&mut self, host: usize, what: String) {
         if self.nodes[host].shard == 0 {
             self.steps_us.push(self.now_us());
         }
@@ -297,7 +350,7 @@ impl Site {
             Trouble::Paused => node.host.process.iter_mut().for_each(|it| it.pause(world)),
             Trouble::Isolated | Trouble::CutFrom(_) => self.set_cuts(host),
             Trouble::SlowTo(other, most_us) => world.set_latency(id, HostId(other), Some(most_us)),
-            Trouble::Reconnecting(_) | Trouble::Unattended => {}
+            Trouble::Reconnecting(_) | Trouble::Unattended | Trouble::SlowLoad => {}
             Trouble::StalledDisk => world.stall_disk(id, us),
             Trouble::FullDisk => world.set_disk_full(id, true),
             Trouble::SlowDisk(most_us) => world.set_disk_latency(id, Some(most_us)),
@@ -323,6 +376,7 @@ impl Site {
             Trouble::FullDisk => world.set_disk_full(id, false),
             Trouble::SlowDisk(_) => world.set_disk_latency(id, None),
             Trouble::SlowFsyncs(_) => world.set_fsync_time(id, 0),
+            Trouble::SlowLoad => self.send_if_up(host, &["CONFIG", "SET", "key-load-delay", "0"]),
         }
     }
 
@@ -362,9 +416,15 @@ impl Site {
     }
 
     fn crash(&mut self, host: usize, how: Crash) {
+        if how == Crash::PowerLoss && !self.layout.fsyncs_always() {
+            let node = &self.nodes[host].host;
+            let members = self.records.iter().flat_map(|record| &record.members);
+            let listed = members.filter(|it| it.node.to_string() == node.name).map(|it| it.copy);
+            self.ended_copies.extend(listed.chain(node.routing().and_then(|map| map.sync.copy)));
+        }
         let node = &mut self.nodes[host];
         node.host.crash(&self.world, how);
-        (node.role, node.has_led) = (Role::Absent, false);
+        (node.role, node.has_led, node.has_synced) = (Role::Absent, false, false);
         node.crashes_us.push(self.world.now_us());
         node.troubles.retain(|trouble, _| !matches!(trouble, Trouble::Paused | Trouble::Stopping));
     }
@@ -378,7 +438,8 @@ impl Site {
             if node.host.is_up() || stays_down || node.has_sick_disk() {
                 continue;
             }
-            let config = |cores| self.layout.config(HostId(host), cores);
+            let loads_slowly = node.has(|it| it == Trouble::SlowLoad);
+            let config = |cores| self.layout.config(HostId(host), cores, loads_slowly);
             let started = node.host.start_with(&self.world, config, Scale::default());
             let cores = started.map_err(|why| format!("the node cannot start: {why} (host {host})"))?;
             node.joined_us = self.world.now_us();
@@ -428,13 +489,58 @@ impl Site {
             Some(_) => Some("it exits".to_owned()),
             None => node.host.process.as_ref().and_then(|process| process.stop_reason()),
         };
-        let Some(why) = why else { return Ok(has_had_turn.then(|| self.look_at(host)).flatten()) };
+        let Some(why) = why else {
+            if !has_had_turn {
+                return Ok(None);
+            }
+            self.look_at_link(host);
+            self.look_at_record(host)?;
+            return Ok(self.look_at(host));
+        };
         if !node.host.has_met_disk_fault(world) && !node.has(|it| it == Trouble::Stopping) {
             return Err(format!("a node whose disk works gives up: {why} (host {host})"));
         }
         self.log(host, format!("stops: {why}"));
         self.begin(host, Trouble::Killed, self.world.random_below(2 * SECOND_US));
         Ok(None)
+    }
+
+    /// Notes the first sync of a new node.
+    fn look_at_link(&mut self, host: usize) {
+        let node = &mut self.nodes[host];
+        let is_up = |core: &node::Core| core.facts().replication.link_up;
+        if self.layout.newcomers.contains(&host)
+            && !node.has_synced
+            && node.host.process.iter().any(|it| it.any_core(is_up))
+        {
+            node.has_synced = true;
+            self.log(host, "has synced".to_owned());
+        }
+    }
+
+    /// Notes the record that a leader shows. Fails if it has a new member that would be none after a restart.
+    fn look_at_record(&mut self, host: usize) -> Result<(), String> {
+        let Some(map) = self.nodes[host].host.routing().filter(|map| map.sync.leads) else { return Ok(()) };
+        let owns = |key: &String| map.mine.contains(slot_of(key.as_bytes()));
+        let Some(shard) = self.keys.iter().position(owns) else { return Ok(()) };
+        if map.sync.term < self.records[shard].term || map.sync == self.records[shard] {
+            return Ok(());
+        }
+        let former = std::mem::replace(&mut self.records[shard], map.sync.clone());
+        for member in map.sync.members.iter().filter(|member| !former.members.contains(member)) {
+            let is_sound = |node: &Node| {
+                // A disk may fill while the record changes.
+                node.host.name == member.node.to_string()
+                    && !node.host.has_met_disk_fault(&self.world)
+                    && !self.ended_copies.contains(&member.copy)
+            };
+            let Some(joiner) = self.nodes.iter().position(is_sound) else { continue };
+            let name = format!("name {}\n", member.copy);
+            if !self.file(joiner, "nodes.conf.copy").is_some_and(|text| text.contains(&name)) {
+                return Err(format!("host {joiner} becomes a member before its AOF could bring it back"));
+            }
+        }
+        Ok(())
     }
 
     /// Notes the role that a node shows to its clients.
@@ -467,12 +573,6 @@ impl Site {
             let (bytes, verb) =
                 (node.host.length_of(&self.keys[shard]), if leads { "leads as" } else { "is" });
             self.log(host, format!("{verb} {role:?} in shard {shard}, with {bytes} bytes"));
-        }
-        // A successor has changed the record before it leads.
-        let succeeds =
-            map.sync.waits_for.as_ref().is_some_and(|what| what.contains("the lease of the former primary"));
-        if (map.sync.leads || succeeds) && map.sync.term >= self.records[shard].term {
-            self.records[shard] = map.sync.clone();
         }
         let outlook @ (is_up, members) = (map.state == cluster::ClusterState::Ok, map.sync.members.len());
         if std::mem::replace(&mut self.nodes[host].outlook, outlook) != outlook && shard == 0 {
