@@ -24,7 +24,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} sees slots that no node serves"
-          description: Clients get CLUSTERDOWN. Start the failed primary, or run CLUSTER FAILOVER TAKEOVER on its replica.
+          description: Clients get CLUSTERDOWN. Start the nodes that are down, and wait for those that load. `ringslot status` tells what else is needed.
 
       - alert: RingslotFailover
         expr: increase(ringslot_failovers_total{job=~".*ringslot.*"}[10m]) > 0

@@ -107,6 +107,18 @@ pub enum ClusterError {
     /// SYNC ACCEPT-LOSS was sent while a member is up.
     #[error("Node {0} is up and in the in-sync set, so there is no loss to accept")]
     NoLossToAccept(NodeId),
+    /// A forced step could give up the data that a node is loading.
+    #[error(
+        "Node {0} is loading its data, and may have writes that this command would give up. \
+         Wait until it has loaded them. If that never ends, stop that node first"
+    )]
+    NodeLoads(NodeId),
+    /// The same, and the node does not say so. It may be of an older version.
+    #[error(
+        "Node {0} closes its links without an answer, as a node does that is loading its data. \
+         Wait until it answers, or stop that node first. Otherwise this refusal ends after forty node timeouts"
+    )]
+    NodeSeemsToLoad(NodeId),
     /// SYNC OFF was sent to a node that would turn the mode on again.
     #[error(
         "This node would turn sync commit on again. Set sync-commit to no on all nodes of the shard first"

@@ -36,6 +36,7 @@ use crate::forming::Forming;
 use crate::membership::crashes::Crashes;
 use crate::membership::health::Evaluation;
 use crate::membership::links::{Link, Links, MAX_STRANGER_MESSAGE};
+use crate::membership::loads::OwnLoad;
 use crate::membership::nodes::{Node, NodeKey, Nodes, Role};
 use crate::membership::reports::Reports;
 use crate::membership::standstill::Standstill;
@@ -78,6 +79,7 @@ pub struct Cluster {
     /// Forgotten nodes, each with the unix second until which gossip may not bring it back.
     pub(crate) blacklist: BTreeMap<NodeId, u64>,
     pub(crate) links: Links,
+    pub(crate) own_load: OwnLoad,
     pub(crate) routing: RoutingState,
     pub(crate) ticks: u64,
     /// How far replication is, as the shell last reported it.
@@ -211,6 +213,7 @@ impl Cluster {
             crashes: Crashes::default(),
             blacklist: BTreeMap::new(),
             links: Links::default(),
+            own_load: OwnLoad::default(),
             routing: RoutingState::new(),
             ticks: 0,
             replication: Replication::default(),
@@ -291,8 +294,9 @@ impl Cluster {
 
     /// Does the periodic work. Call it every tenth of a second (section 4).
     pub fn handle_tick(&mut self, now_ms: u64) {
+        self.tell_load(now_ms);
         if !self.routing.started() {
-            return;
+            return self.finish_turn(now_ms);
         }
         self.ticks += 1;
         self.close_overfull_links();
@@ -333,7 +337,10 @@ impl Cluster {
         let Some(found) = self.links.get_mut(link) else { return };
         found.up = true;
         found.local_ip = local_ip.to_owned();
-        self.send_first_message(now_ms, link);
+        match self.is_link_of_load(link) {
+            true => self.send_load(link),
+            false => self.send_first_message(now_ms, link),
+        }
         self.finish_turn(now_ms);
     }
 
@@ -364,8 +371,14 @@ impl Cluster {
         if end == LinkEnd::InOrder && self.links.get(link).is_some_and(|link| link.reader.buffered() == 0) {
             self.evidence.note_end(now_ms, link);
         }
+        let is_unanswered = link.is_outbound() && self.links.get(link).is_some_and(|link| link.pongs == 0);
         if let Some(key) = self.forget_link(link) {
-            self.nodes.get_mut(key).into_iter().for_each(|node| node.seen_alive_at = Some(self.ticks));
+            if let Some(node) = self.nodes.get_mut(key) {
+                node.seen_alive_at = Some(self.ticks);
+                if is_unanswered {
+                    node.load.note_turned_away(self.ticks);
+                }
+            }
             if end == LinkEnd::InOrder {
                 self.crashes.note_end_in_order(key);
             }

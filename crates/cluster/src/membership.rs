@@ -9,6 +9,7 @@ pub mod gossip;
 pub mod handshake;
 pub mod health;
 pub mod links;
+pub mod loads;
 pub mod nodes;
 pub mod ping;
 pub mod receive;

@@ -56,7 +56,7 @@ use leader::{Leader, Primary};
 use message::Standing;
 use requests::Requests;
 use slot::SlotSet;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use transfers::{Marks, Transfers};
 
 /// The ticks after which a question without an answer is repeated.
@@ -112,6 +112,8 @@ struct Shard {
     told: BTreeSet<NodeKey>,
     /// Another node that has said that it is a member, and the tick at which it did.
     live_member: Option<(NodeId, u64)>,
+    /// The tick at which each node of the shard has last told whether it is a member.
+    standings_at: BTreeMap<NodeKey, u64>,
     /// The nodes of members that have said that their copy is another one.
     outsiders: BTreeSet<NodeId>,
     /// Whether our primary has last said that it is no member. A slow disk may hold its next word back for long.
@@ -140,6 +142,7 @@ impl Shard {
             consents: BTreeSet::new(),
             told: BTreeSet::new(),
             live_member: None,
+            standings_at: BTreeMap::new(),
             outsiders: BTreeSet::new(),
             has_resigned: false,
         }
@@ -345,11 +348,12 @@ impl SyncCommit {
     fn give_orders(&mut self, cx: &mut Step<'_>) {
         let Some(role) = self.sync_role(cx) else { return };
         let (node, record) = (cx.my_id(), self.known().map(|record| record.name));
-        let last = self.orders.as_ref();
-        if last.map_or((None, &SyncRole::Off), |last| (last.record, &last.role)) == (record, &role) {
+        let is_member = matches!(role, SyncRole::Follower(_)) && self.is_member(cx);
+        let last = self.orders.as_ref().map(|last| (last.record, &last.role, last.is_member));
+        if last.unwrap_or((None, &SyncRole::Off, false)) == (record, &role, is_member) {
             return;
         }
-        let orders = SyncOrders { version: self.next_version(), node, record, role };
+        let orders = SyncOrders { version: self.next_version(), node, record, role, is_member };
         if record.is_some() && self.record_since == u64::MAX {
             self.record_since = orders.version;
         }

@@ -78,6 +78,7 @@ export function nodeChoice(view, nodes, chosen, all) {
 /** Returns the state of a node in a word or two, or null if all is well. */
 export function trouble(node) {
   if (node.health === "failed") return status("critical", "failed");
+  if (node.health === "loading") return status("warning", "loading");
   if (node.health === "suspected" || node.silence) return status("warning", "no answer");
   return { stopped: status("critical", "stopped"), down: status("warning", "link down"), syncing: status("note", "full sync") }[node.link];
 }

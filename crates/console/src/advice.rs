@@ -162,6 +162,7 @@ fn of_health(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<S
         Health::Failed if node.slots.is_empty() => add(problems::FAILED, None),
         Health::Failed if has_replica() => add(problems::AWAITS_FAILOVER, None),
         Health::Failed => add(problems::SHARD_LOST, None),
+        Health::Loading => add(problems::BACK_AND_LOADING, None),
         Health::Suspected => add(problems::SUSPECTED, None),
         Health::Online => {
             if let Some(why) = &node.silence {
@@ -311,6 +312,18 @@ mod tests {
         let replica = format!("role:slave master_link_status:up {replica}");
         handle_answers(&mut nodes, &[primary, &replica].map(|info| texts(&[&info.replace(' ', "\r\n")])));
         nodes
+    }
+
+    #[test]
+    fn a_node_that_loads_is_not_called_failed() {
+        let lines = ["a master,fail - 0-16383", "b myself,slave a"];
+        let nodes = telling(&lines, &["", "cluster_state:fail\r\ncluster_loading_node0:id=a"]);
+        let told: Vec<Problem> = lasting(&nodes).iter().map(|it| it.problem).collect();
+        assert!(told.starts_with(&[DOWN_WHILE_LOADING]) && told.contains(&BACK_AND_LOADING), "{told:?}");
+        assert!(
+            told.iter().all(|it| !it.title.contains("failed") && !it.advice.contains("FAILOVER")),
+            "{told:?}"
+        );
     }
 
     #[test]

@@ -17,7 +17,7 @@ use crate::text::printable;
 use cluster::{ListedNode, NodeFlags};
 use serde::{Serialize, Serializer};
 use slot::SlotRange;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 /// The most nodes that are asked. Of further ones the console shows what the bus knows.
 const MOST_ASKED: usize = 300;
@@ -147,6 +147,8 @@ pub(crate) enum Health {
     Online,
     Suspected,
     Failed,
+    /// The node does not answer, and has told others that it is loading its data.
+    Loading,
 }
 
 /// The state of a replica's link to its primary.
@@ -338,6 +340,10 @@ impl Node {
 pub fn handle_answers(nodes: &mut [Node], answers: &[Answer]) {
     for (node, answer) in nodes.iter_mut().zip(answers).filter(|(node, _)| node.way != Way::None) {
         node.handle_answer(answer);
+    }
+    let loading: HashSet<String> = nodes.iter().flat_map(|node| node.standing.loading.clone()).collect();
+    for node in nodes.iter_mut().filter(|node| node.is_unreachable && loading.contains(&node.id)) {
+        (node.health, node.silence) = (Health::Loading, Some("it is loading its data".into()));
     }
     let own = nodes.iter().position(|node| node.way == Way::Here).and_then(|at| answers.get(at));
     let zones = zones(own.and_then(|answer| array_reply(answer, 3).ok()).unwrap_or_default());

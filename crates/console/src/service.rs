@@ -76,6 +76,7 @@ impl Service {
 fn obstacle(owner: &Node, is_down_here: bool) -> Option<Obstacle> {
     Some(match () {
         () if owner.health == Health::Failed => Obstacle::Failed,
+        () if owner.health == Health::Loading => Obstacle::Loading,
         () if owner.is_unreachable => Obstacle::Unreachable,
         () if owner.figures.as_ref().is_some_and(|figures| figures.signs.is_loading) => Obstacle::Loading,
         () if owner.is_stopped_by_sync_commit() => Obstacle::SyncCommit,

@@ -17,6 +17,8 @@ pub struct Standing {
     pub stop_waits_for: Option<String>,
     /// Whether the voters refuse this replica because it has missed writes.
     pub is_stale_replica: bool,
+    /// The ids of the nodes that have told this one that they are loading their data.
+    pub loading: Vec<String>,
 }
 
 impl Standing {
@@ -29,6 +31,10 @@ impl Standing {
             spread_waits_for: text("cluster_spread_waits_for"),
             stop_waits_for: text("cluster_stop_waits_for"),
             is_stale_replica: info.text("cluster_stale_replica") == "1",
+            loading: info
+                .numbered("cluster_loading_node")
+                .map(|it| printable(it.text("id").as_bytes()))
+                .collect(),
         }
     }
 }

@@ -99,6 +99,7 @@ impl Row {
             },
             state: match (node.health, node.link) {
                 (Health::Failed, _) => "failed",
+                (Health::Loading, _) => "loading",
                 (Health::Suspected, _) => "suspected",
                 (_, Some(Link::Stopped)) => "stopped",
                 (_, Some(Link::Down)) => "link-down",

@@ -141,10 +141,12 @@ fn by_id(nodes: &[Node]) -> HashMap<&str, &Node> {
 fn changes<'a>(old: Option<&Node>, new: &Node, address: &impl Fn(&str) -> &'a str) -> Vec<(Kind, String)> {
     let Some(old) = old else { return vec![(Kind::Change, "joined".into())] };
     let health = match (old.health, new.health) {
+        (old, new) if old == new => None,
         (Health::Online, Health::Suspected) => Some((Kind::Failure, "stopped answering".into())),
-        (Health::Online | Health::Suspected, Health::Failed) => Some((Kind::Failure, "failed".into())),
-        (Health::Suspected | Health::Failed, Health::Online) => Some((Kind::Recovery, "came back".into())),
-        _ => None,
+        (_, Health::Failed) => Some((Kind::Failure, "failed".into())),
+        (_, Health::Loading) => Some((Kind::Change, "began to load its data".into())),
+        (_, Health::Online) => Some((Kind::Recovery, "came back".into())),
+        (_, Health::Suspected) => None,
     };
     let role = match (&old.primary, &new.primary) {
         (old, new) if old == new => None,

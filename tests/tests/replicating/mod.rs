@@ -2,6 +2,7 @@
 
 mod acknowledgements;
 mod aside;
+mod loading_nodes;
 mod long_life;
 mod mirror;
 mod mixed_writes;

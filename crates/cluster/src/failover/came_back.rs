@@ -196,6 +196,7 @@ impl Cluster {
     /// Tells up to which replication offset this node has stored data, or that it has none. Call it once, before the first
     /// routing version is applied.
     pub fn handle_loaded(&mut self, now_ms: u64, offset: Option<u64>) {
+        self.own_load.has_files = offset.is_some();
         let is_unchecked = self.sync.is_on() && is_planted(Bug::LeadsWithLess);
         if self.me().owns_slots() && !is_unchecked && self.nodes.iter().any(|(key, _)| key != self.myself) {
             self.comeback = Some(CameBack { loaded: offset, waited: 0, rotation: Rotation::default() });

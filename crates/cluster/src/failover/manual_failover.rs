@@ -87,7 +87,12 @@ impl ManualFailover {
 impl Cluster {
     /// CLUSTER FAILOVER. `Ok` means that the failover has begun, not that it is done.
     pub fn failover(&mut self, now_ms: u64, kind: FailoverKind) -> Result<(), ClusterError> {
-        let former = self.me().replica_of();
+        let (former, view) = (self.me().replica_of(), self.view());
+        // A member lacks nothing, and neither does a replica that follows a working primary.
+        let has_all = |primary| self.sync.is_member(&view) || view.facts.follows && view.answers(primary);
+        if kind != FailoverKind::Coordinated && !former.is_some_and(has_all) {
+            view.may_give_up(self.me().shard)?;
+        }
         self.begin_failover(now_ms, kind)?;
         self.step(|parts, cx| parts.spread.note_order(cx, parts.reports, former));
         Ok(())

@@ -37,6 +37,8 @@ pub struct Replication {
     pub primary: Option<NodeId>,
     /// Where the data stands that this node has, or that it is loading from its primary.
     pub position: Option<Position>,
+    /// Whether a running node is loading data: its primary's, or its own again.
+    pub is_loading: bool,
     /// Whether the disk keeps this node from taking writes, or would if it were a primary.
     pub is_sick: bool,
     /// Whether an index is being built, so that queries would wait or be slow.

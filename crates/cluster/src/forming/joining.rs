@@ -133,7 +133,7 @@ impl Forming {
                     .values()
                     .chain(cx.slots.importing_from.values())
                     .any(|&other| other == key);
-            is_dead && is_silent && !is_needed && (is_complete || node.no_address)
+            is_dead && is_silent && !is_needed && !cx.loads(node) && (is_complete || node.no_address)
         };
         let replaced: Vec<(NodeKey, NodeId)> =
             cx.others().filter(is_replaced).map(|(key, node)| (key, node.id)).collect();

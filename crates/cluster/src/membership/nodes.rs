@@ -10,6 +10,7 @@ use crate::failover::best_copy::DataCopy;
 use crate::failover::voting::Vote;
 use crate::membership::electorate::Electorate;
 use crate::membership::links::LinkId;
+use crate::membership::loads::LoadSigns;
 use crate::rng::Rng;
 use crate::{ClientAddresses, CorePorts, NodeFlags, NodeId, ShardId};
 use slot::SlotSet;
@@ -93,6 +94,7 @@ pub(crate) struct Node {
     /// The last tick at which gossip has told that this node answers the pings of another, or at which it has accepted a link and
     /// closed it, as a node does that loads its data.
     pub seen_alive_at: Option<u64>,
+    pub load: LoadSigns,
     pub config_epoch: u64,
     /// The offset in the node's headers, and what else it has told of its data. Only `best_copy.rs` compares these.
     pub offset: u64,
@@ -142,6 +144,7 @@ impl Node {
             vote: None,
             promoted_at: None,
             seen_alive_at: None,
+            load: LoadSigns::default(),
             config_epoch: 0,
             offset: 0,
             copy: DataCopy::default(),

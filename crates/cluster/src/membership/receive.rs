@@ -10,7 +10,7 @@
 //!
 //! 1. A message that we cannot understand is dropped, and its link kept (1.7). Only the packet reader (for invalid
 //!    bytes) and `check_identity` (for a wrong sender) close links.
-//! 2. Every PING and MEET is answered, also one of an unknown node. An unknown node changes nothing else here.
+//! 2. Every PING and MEET is answered, also one of an unknown node. An unknown node changes nothing else here, but see `loads.rs`.
 //! 3. A message with our own name in it comes from a copy of this node, or from ourselves after a MEET with our own
 //!    address. We answer it and ignore it otherwise.
 //! 4. The messages about a failover come on several links, in any order. No order leaves the shard's slots without an owner,
@@ -35,6 +35,7 @@ impl Cluster {
     /// Handles one whole frame.
     pub(crate) fn receive(&mut self, now_ms: u64, link: LinkId, frame: &[u8]) {
         match Packet::decode(frame) {
+            _ if self.is_link_of_load(link) => {}
             Ok(Packet::Full(message)) => self.receive_message(now_ms, link, *message),
             Ok(Packet::Light(publication, recipients)) => {
                 self.receive_light(now_ms, link, publication, recipients)
@@ -120,6 +121,7 @@ impl Cluster {
     fn receive_module(&mut self, now_ms: u64, link: LinkId, sender: Option<NodeKey>, message: ModuleMessage) {
         match (message, sender) {
             (ModuleMessage::CorePorts(ports), _) => self.receive_core_ports(link, sender, ports),
+            (ModuleMessage::Loads(loads), _) => self.receive_load(now_ms, link, loads),
             (_, None) => {}
             (ModuleMessage::Notice(notice), Some(_)) => {
                 self.step(|parts, cx| parts.moves.notices.tell_clients(cx, notice))

@@ -54,6 +54,12 @@ impl Cluster {
             return Err(ClusterError::ForgetPrimary);
         }
         let id = self.nodes[key].id;
+        if self.view().loads(&self.nodes[key]) {
+            return Err(ClusterError::NodeLoads(id));
+        }
+        if self.nodes[key].owns_slots() {
+            self.view().may_give_up(self.nodes[key].shard)?;
+        }
         self.blacklist_node(now_ms, id, self.settings.blacklist_ttl_s);
         self.delete_node(key);
         self.todo.membership();
@@ -182,6 +188,8 @@ impl Cluster {
 
     /// Checks that an operator may take these slots from their owners. With sync commit, this node keeps its own.
     fn may_release(&self, slots: &SlotSet) -> Result<(), ClusterError> {
+        let mut owners = self.others().filter(|(_, node)| node.slots.intersects(slots));
+        owners.try_for_each(|(_, node)| self.view().may_give_up(node.shard))?;
         match self.sync.has_record() && slots.intersects(&self.me().slots) {
             true => Err(ClusterError::MovesOnlyAtomically),
             false => Ok(()),

@@ -265,6 +265,10 @@ impl Cluster {
         for (name, value) in crate::voters::info_fields(&self.view()) {
             line(&name, &value);
         }
+        let view = self.view();
+        for (number, (_, node)) in self.others().filter(|(_, node)| view.loads(node)).enumerate() {
+            line(&format!("cluster_loading_node{number}"), &format_args!("id={}", node.id));
+        }
         if let Some((has, part)) = self.forming.growth_progress(&self.view()) {
             line("cluster_growing_slots", &has);
             line("cluster_growing_slots_wanted", &part);

@@ -54,7 +54,7 @@ impl StrayKeys {
 }
 
 impl Cluster {
-    /// Notes that stored data is being loaded. This node has no links until [`Cluster::handle_keys_loaded`]. Call it before
+    /// Notes that stored data is being loaded. This node only tells the others so until [`Cluster::handle_keys_loaded`]. Call it before
     /// the first routing version is applied.
     pub fn await_keys(&mut self) {
         self.routing.is_loading = !canary::is_planted(canary::Bug::BusRunsDuringLoad);
@@ -63,6 +63,7 @@ impl Cluster {
     /// Notes that stored data has been loaded, at the start or later, and which slots have keys.
     pub fn handle_keys_loaded(&mut self, now_ms: u64, with_keys: &SlotSet) {
         self.routing.is_loading = false;
+        self.end_telling_load();
         self.todo.state = true;
         if self.me().is_primary()
             && !self.sync.is_on()

@@ -165,6 +165,8 @@ impl SyncCommit {
         let (from, ticks, came_back) = (cx.nodes[sender].id, cx.ticks, cx.facts.came_back);
         let is_primary = cx.me().replica_of() == Some(sender);
         let Some(shard) = self.shard.as_mut().filter(|_| standing != Standing::Voter) else { return };
+        shard.standings_at.retain(|&key, _| cx.nodes.get(key).is_some());
+        shard.standings_at.insert(sender, ticks);
         match standing {
             Standing::Outsider => _ = shard.live_member.take_if(|(node, _)| *node == from),
             _ => shard.live_member = Some((from, ticks)),

@@ -59,6 +59,9 @@ impl SyncCommit {
     /// CLUSTER SYNC ACCEPT-LOSS: makes this node's copy the only member, and this node the leader. A leader ends its
     /// hand-overs with shards that are lost.
     pub fn accept_loss(&mut self, cx: &mut Step<'_>) -> Result<(), ClusterError> {
+        let mut deals = self.known().into_iter().flat_map(|record| record.holdings.deals());
+        deals.try_for_each(|deal| cx.may_give_up(deal.other.shard))?;
+        drop(deals);
         if self.give_up_deals(cx) {
             return Ok(());
         }
@@ -68,7 +71,7 @@ impl SyncCommit {
         Ok(())
     }
 
-    /// Refuses ACCEPT-LOSS unless this shard has no member up.
+    /// Refuses ACCEPT-LOSS unless this shard has no member up, and no node that loads.
     pub(super) fn may_accept_loss(&self, cx: &View<'_>) -> Result<(), ClusterError> {
         let shard = self.shard.as_ref().filter(|_| self.is_on()).ok_or(ClusterError::SyncIsOff)?;
         if !self.is_outsider(cx) {
@@ -77,10 +80,25 @@ impl SyncCommit {
         if let Some((member, _)) = shard.live_member.filter(|&(_, tick)| cx.ticks < tick + HEARD) {
             return Err(ClusterError::NoLossToAccept(member));
         }
+        self.may_give_up_copies(cx)?;
         if cx.is_replica() && cx.me().replica_of().is_none() {
             return Err(ClusterError::FailoverWithoutPrimary);
         }
         Ok(())
+    }
+
+    /// Returns a node of this shard that loads its data, or has seemed to and has not told since whether it is a member.
+    pub(super) fn loader<'a>(&self, cx: &View<'a>) -> Option<&'a Node> {
+        let told_at = |key| self.shard.as_ref().and_then(|shard| shard.standings_at.get(&key).copied());
+        let may_load = |&(key, node): &(NodeKey, &Node)| {
+            node.shard == cx.me().shard && (cx.loads(node) || cx.seemed_to_load_at(node) > told_at(key))
+        };
+        cx.others().find(may_load).map(|(_, node)| node)
+    }
+
+    fn may_give_up_copies(&self, cx: &View<'_>) -> Result<(), ClusterError> {
+        cx.may_give_up(cx.me().shard)?;
+        self.loader(cx).map_or(Ok(()), |node| Err(ClusterError::NodeSeemsToLoad(node.id)))
     }
 
     pub(super) fn stand_despite_loss(&mut self, cx: &mut Step<'_>) {
@@ -97,6 +115,7 @@ impl SyncCommit {
         }
         let Some(record) = self.known().cloned() else { return Ok(()) };
         if force {
+            self.may_give_up_copies(cx)?;
             cx.log(
                 LogLevel::Warning,
                 "Sync commit: ending the mode without the voters (user request).".to_owned(),

@@ -39,6 +39,8 @@ pub struct SyncOrders {
     pub record: Option<u64>,
     /// The part of this node.
     pub role: SyncRole,
+    /// Whether this node follows, and its copy is in the in-sync set as far as it knows.
+    pub is_member: bool,
 }
 
 /// The part of a node in its shard.

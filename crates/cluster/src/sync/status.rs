@@ -89,7 +89,9 @@ impl SyncCommit {
     fn why_shard_waits(&self, cx: &View<'_>, shard: &Shard) -> Option<String> {
         let min = cx.settings.min_sync_replicas;
         let primary = &cx.nodes[cx.primary_or_myself()];
-        let has_leader = cx.is_replica() && !primary.has_failed() && !self.has_primary_resigned();
+        let loader = self.loader(cx).filter(|_| self.is_outsider(cx));
+        let is_away = primary.has_failed() || loader.is_some_and(|node| node.id == primary.id);
+        let has_leader = cx.is_replica() && !is_away && !self.has_primary_resigned();
         let has_other_record = self.report.offered.is_some_and(|term| term.record != shard.known().name);
         Some(match &shard.part {
             Part::Leader(leader) if leader.following() < min => {
@@ -107,9 +109,12 @@ impl SyncCommit {
                 None if !cx.is_replica() && shard.known().holdings.kept().is_empty() => {
                     "This shard has no slots. This node leads unless a member answers.".to_owned()
                 }
-                None => "No copy of the in-sync set is up. If all are lost, CLUSTER SYNC ACCEPT-LOSS makes this node serve \
-                         what it has."
-                    .to_owned(),
+                None => match loader {
+                    Some(node) => format!("Node {} is loading its data, and may have writes that this copy lacks.", node.id),
+                    None => "No copy of the in-sync set is up. If all are lost, CLUSTER SYNC ACCEPT-LOSS makes this node serve \
+                             what it has."
+                        .to_owned(),
+                },
             },
             Part::Idle if cx.facts.came_back => {
                 "This node has started again, and leads unless a member has more data. Such a member has to take over.".to_owned()

@@ -4,6 +4,7 @@
 //! version, or one that cannot be read, is ignored.
 
 use crate::failover::copy_messages::CopyMessage;
+use crate::membership::loads::Loads;
 use crate::membership::reports::Report;
 use crate::moves::{atomic_slots, notices, open_slots};
 use crate::wire::codec::Body;
@@ -42,11 +43,13 @@ pub enum Protocol {
     Copy,
     /// The user `default`, for a node that lacks the password of its cluster.
     Lockdown,
+    /// That a node loads its data.
+    Loads,
 }
 
 impl Protocol {
     /// All protocols.
-    pub const ALL: [Protocol; 15] = {
+    pub const ALL: [Protocol; 16] = {
         use Protocol::*;
         [
             Notice,
@@ -64,6 +67,7 @@ impl Protocol {
             Indexes,
             Copy,
             Lockdown,
+            Loads,
         ]
     };
 
@@ -85,6 +89,7 @@ impl Protocol {
             Protocol::Indexes => b"RINGINDX",
             Protocol::Copy => b"RINGCOPY",
             Protocol::Lockdown => b"RINGLOCK",
+            Protocol::Loads => b"RINGLOAD",
         }
     }
 }
@@ -108,6 +113,7 @@ pub(crate) enum ModuleMessage {
     Voters(voters::Message),
     Report(Report),
     Copy(CopyMessage),
+    Loads(Loads),
 }
 
 impl ModuleMessage {
@@ -127,6 +133,7 @@ impl ModuleMessage {
             Protocol::Transfer => Self::Transfer(sync::TransferMessage::decode(&payload)?),
             Protocol::Voters => Self::Voters(voters::Message::decode(&payload)?),
             Protocol::Copy => Self::Copy(CopyMessage::decode(&payload)?),
+            Protocol::Loads => Self::Loads(Loads::decode(&payload)?),
             Protocol::Report => Self::Report(Report::decode(&payload)?),
         })
     }
@@ -147,6 +154,7 @@ impl ModuleMessage {
             Self::Transfer(message) => (Protocol::Transfer, message.encode()),
             Self::Voters(message) => (Protocol::Voters, message.encode()),
             Self::Copy(message) => (Protocol::Copy, message.encode()),
+            Self::Loads(loads) => (Protocol::Loads, loads.encode()),
             Self::Report(report) => (Protocol::Report, report.encode()),
         };
         Body::Module { id: protocol.module(), kind: 0, payload }

@@ -108,6 +108,7 @@ impl Data {
             is_linked: *is_linked,
             primary: self.follows_id,
             position: (*id != HistoryId::UNCOUNTED).then_some(Position { id: *id, parent: *parent, offset }),
+            is_loading: false,
             is_sick: *is_sick,
             lacks_indexes: self.lacks_indexes,
             has_replicas: false,

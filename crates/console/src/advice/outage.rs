@@ -23,6 +23,17 @@ pub fn look(nodes: &[Node], seen: &mut Seen) {
     }
     let unserved = || nodes.iter().filter_map(|node| Some((node, *service.unserved.get(&node.id)?)));
     let failed = || unserved().filter(|(_, obstacle)| *obstacle == Obstacle::Failed);
+    // The loads at whose end the cluster may serve again.
+    let awaited = || {
+        let lacks_service =
+            |id: &String| service.unserved.get(id).is_some_and(|it| *it != Obstacle::ClusterDown);
+        let is_needed = move |node: &&Node| {
+            lacks_service(&node.id)
+                || node.primary.as_ref().is_some_and(lacks_service)
+                || node.votes && lacks_majority(nodes)
+        };
+        nodes.iter().filter(|node| node.health == Health::Loading).filter(is_needed)
+    };
     if service.state != State::Down {
         // The other obstacles are problems of their own.
         for (node, obstacle) in
@@ -34,6 +45,8 @@ pub fn look(nodes: &[Node], seen: &mut Seen) {
         for node in nodes.iter().filter(has_clients).filter(|node| node.standing.is_down == Some(true)) {
             add(problems::REFUSES, &node.address, None);
         }
+    } else if awaited().next().is_some() {
+        awaited().for_each(|node| add(problems::DOWN_WHILE_LOADING, &node.address, None));
     } else if lacks_majority(nodes) {
         for voter in voters(nodes).filter(|voter| voter.health != Health::Online) {
             add(problems::DOWN_WITHOUT_MAJORITY, &voter.address, None);

@@ -41,6 +41,12 @@ pub const DOWN_WITHOUT_MAJORITY: Problem = problem(
      network. If this node is cut off, the others may be serving: open the console of one of them. Only if the nodes are lost for \
      good, send CLUSTER FAILOVER TAKEOVER to a replica of each lost primary. Sync commit must be turned off by force first.",
 );
+pub const DOWN_WHILE_LOADING: Problem = problem(
+    Outage,
+    0,
+    "The cluster is down while a node is loading its data",
+    "Wait: that node may have the only complete copy, so forced steps are refused meanwhile. Its INFO persistence has the progress.",
+);
 pub const DOWN_WITHOUT_COVERAGE: Problem = problem(
     Outage,
     0,
@@ -77,7 +83,8 @@ pub const UNCOVERED: Problem = problem(
     Critical,
     2,
     "Slots have no owner",
-    "Their keys cannot be used, and by default the whole cluster refuses commands. Run redis-cli --cluster fix.",
+    "Their keys cannot be used, and by default the whole cluster refuses commands. If a node that is down has these keys, start it. \
+     Otherwise run redis-cli --cluster fix, which may serve the slots empty.",
 );
 pub const SHARD_LOST: Problem = problem(
     Critical,
@@ -89,13 +96,20 @@ pub const AWAITS_FAILOVER: Problem = problem(
     Critical,
     0,
     "A primary has failed",
-    "A replica should take over within seconds. If none does, read its log, and send it CLUSTER FAILOVER FORCE.",
+    "A replica should take over within seconds. If none does, read its log, and start the primary again. Only if the primary's data is \
+     lost for good, send CLUSTER FAILOVER FORCE to the replica with the highest offset, which gives up the writes that it lacks.",
 );
 pub const FAILED: Problem = problem(
     Warning,
     0,
     "A node has failed",
-    "It has no slots. Start it again, or remove it with CLUSTER FORGET on the other nodes.",
+    "It has no slots. Start it again. If it is lost for good, remove it with CLUSTER FORGET on the other nodes.",
+);
+pub const BACK_AND_LOADING: Problem = problem(
+    Warning,
+    0,
+    "A node has started again, and is loading its data",
+    "It does not serve, vote or take over until that has ended. Its INFO persistence has the progress.",
 );
 pub const SUSPECTED: Problem = problem(
     Warning,

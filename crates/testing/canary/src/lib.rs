@@ -114,6 +114,10 @@ pub enum Bug {
     HistoriesIgnored,
     /// A replica takes over before the node timeout although the files of its primary may have writes that it lacks.
     FastWithoutEvidence,
+    /// A node that loads its data counts as lost.
+    LoadsAreIgnored,
+    /// A replica joins the in-sync set while its AOF is being written anew.
+    JoinsWithoutAof,
     /// A report reaches its client before all cores have applied what it shows.
     ReportsAhead,
     /// A primary takes writes although its bus has stood still for the node timeout.

@@ -38,6 +38,7 @@ pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<
             number(script),
             name(script),
         ],
+        Protocol::Loads => return [&b"1 "[..], &name(script), [&b" a"[..], b" -"][script.pick(2)]].concat(),
         Protocol::Status => return status(names, script).into_bytes(),
         Protocol::Report => return report(script).into_bytes(),
         Protocol::Copy => return sample(COPIES, names, script).into_bytes(),

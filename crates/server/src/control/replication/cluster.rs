@@ -103,6 +103,7 @@ impl Replication {
             files,
             ..Default::default()
         };
+        state.is_loading = position.is_some() && self.loading.is_under_way();
         let Some(primary) = &up.primary else { return cluster::Replication { offset, ..state } };
         if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
             let facts = primary.facts(0);

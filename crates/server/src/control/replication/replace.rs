@@ -118,7 +118,7 @@ impl Replication {
         self.tell_cluster_in_order();
         self.loading.begin(length).await;
         // Until the new keys are complete, the AOF on the disk keeps the old ones.
-        self.storage.restart_aof();
+        self.storage.replace_copy();
         self.disconnect_replicas("all data is replaced");
         self.log.end_history();
         self.cores.run_everywhere(&[b"FLUSHALL"]).await;

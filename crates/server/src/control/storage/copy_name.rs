@@ -10,6 +10,8 @@
 //! 3. A stored name ends if the AOF turns out to lack something: it was repaired, or it ends before its [`Watermark`].
 //! 4. If a write to the AOF fails, a replica ends its promise, so that its leader need not wait. A primary keeps it: it takes no more
 //!    writes anyway, and may be the last member with a promise if all disks are full.
+//! 5. With `appendonly yes`, a copy joins the set only when its file is there. Until then a replica acknowledges nothing, and a primary
+//!    does not tell a new name. A member stays one while its AOF fails or begins, unless a full sync has replaced its data.
 
 use super::places::beside_nodes_conf;
 use super::watermark::WatermarkFile;
@@ -47,6 +49,8 @@ struct State {
     name: u64,
     /// Whether the name may be told (rule 2).
     is_told: bool,
+    /// Whether a full sync has replaced the data, and no start could have found the new one yet.
+    is_replaced: bool,
     /// Whether the stored data is still to be loaded.
     is_loading: bool,
     /// What the file has, or that there is none, if that is known.
@@ -99,6 +103,35 @@ impl Storage {
         Some(aof.map_or(Position::default(), |aof| {
             promise.holds(aof.appender.covered().end, aof.appender.fsynced())
         }))
+    }
+
+    /// Rule 5: returns whether a replica may acknowledge for its copy.
+    pub fn may_acknowledge(&self, is_member: bool) -> bool {
+        is_member && !self.naming.state.borrow().is_replaced
+            || self.outlasts_restart()
+            || !self.env.config().appendonly()
+            || is_planted(Bug::JoinsWithoutAof)
+    }
+
+    /// Returns whether a start would find this copy in the AOF, and its name in the file.
+    fn outlasts_restart(&self) -> bool {
+        let state = self.naming.state.borrow();
+        matches!(&state.file, Some(Some(file)) if file.name == state.name)
+            && self.with_appender(|aof| aof.is_complete()) == Some(true)
+    }
+
+    /// Rule 5: returns whether this is a primary whose AOF begins, and can be expected to get complete.
+    fn awaits_aof(&self) -> bool {
+        let begins = self
+            .with_appender(|aof| !aof.is_complete() && aof.fault().is_none() && aof.rewrites.failures == 0);
+        let is_primary = !self.replication.get().has_primary();
+        is_primary && self.env.config().appendonly() && begins.unwrap_or_else(|| self.is_aof_turning())
+    }
+
+    /// Begins the AOF anew, because a full sync replaces all data.
+    pub fn replace_copy(&self) {
+        self.naming.state.borrow_mut().is_replaced = self.env.config().appendonly();
+        self.restart_aof();
     }
 
     /// Takes the name of the shard's record. The name of a copy is valid for one record.
@@ -247,8 +280,11 @@ impl Storage {
         loop {
             let result = self.store_name().await;
             {
+                let (awaits_aof, outlasts_restart) = (self.awaits_aof(), self.outlasts_restart());
                 let mut state = self.naming.state.borrow_mut();
-                (state.is_told, state.is_stored) = (true, true);
+                state.is_told |= !awaits_aof;
+                state.is_replaced &= !outlasts_restart;
+                state.is_stored = true;
             }
             self.replication.get().report_sync();
             self.tell_held();

@@ -53,6 +53,10 @@ impl Replication {
     /// Returns the offset that this node's copy holds, if the link acknowledges for it, and whether that is news. The caller has to
     /// acknowledge news, which grant a lease.
     pub(in super::super) fn poll_held(&self) -> Option<(u64, bool)> {
+        let is_member = self.sync.borrow().orders.as_ref()?.is_member;
+        if !self.storage.may_acknowledge(is_member) {
+            return None;
+        }
         let mut up = self.upstream.borrow_mut();
         let link = &mut up.primary.as_mut().filter(|primary| primary.link == LinkState::Connected)?.sync;
         let (copy, term) = link.copy.as_ref().zip(link.term)?;

@@ -31,7 +31,7 @@ pub(super) enum Recipe {
     Snapshots,
     /// The same with `appendonly yes`.
     Aof,
-    /// `ringslot init`, with `appendfsync everysec` and without `min-sync-replicas`.
+    /// `ringslot init`, with `appendfsync everysec` and the other defaults of sync commit.
     Everysec,
     /// `ringslot init`
     Init,
@@ -131,7 +131,7 @@ impl Layout {
         directives.extend((shards < 3).then_some(("cluster-replicas-vote", "yes")));
         directives.extend(recipe.has_sync_commit().then_some(("sync-commit", "yes")));
         if recipe == Recipe::Init {
-            directives.push(ALWAYS);
+            directives.extend([ALWAYS, ("sync-commit-lease", "500")]);
             directives.extend((replicas > 1).then_some(TWO_COPIES));
         }
         Layout { witness, ..Layout::new(shards, homes, TIMEOUT_OF_INIT_S, directives) }

@@ -57,7 +57,7 @@ const SHAPES: [Shape; 16] = [
 const SAME_STEP_US: u64 = 20_000;
 const SAME_FOUNDING_STEP_US: u64 = 200;
 /// The middle of a longer time between two steps is a step, too; microseconds.
-const LONG_WAIT_US: u64 = 2 * SECOND_US;
+const LONG_WAIT_US: u64 = SECOND_US / 2;
 /// Rule 1: within how many node timeouts the shards serve, and the same with slow fsyncs. A stale copy waits for ten.
 const SERVES_WITHIN: u64 = 14;
 const SERVES_SLOWLY_WITHIN: u64 = 40;
