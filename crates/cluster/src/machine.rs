@@ -299,6 +299,7 @@ impl Cluster {
             return self.finish_turn(now_ms);
         }
         self.ticks += 1;
+        self.saves.handle_tick();
         self.close_overfull_links();
         self.reconnect(now_ms);
         if self.ticks.is_multiple_of(10) {

@@ -502,7 +502,8 @@ impl SyncCommit {
                 self.own_mail.push_back((save, message.clone()));
             }
         } else if let Some(key) = cx.nodes.find(&to) {
-            cx.send(key, ModuleMessage::Sync(message.clone()), waits);
+            let passes = cx.me().copy.is_sick && self.leader().is_some_and(|it| it.needs_no_save(message));
+            cx.send(key, ModuleMessage::Sync(message.clone()), waits && !passes);
         }
     }
 }

@@ -8,6 +8,7 @@ mod cli_backups;
 mod disks;
 mod disordered_set;
 mod expiring_sources;
+mod full_voters;
 mod moments;
 mod persistence;
 mod restore;

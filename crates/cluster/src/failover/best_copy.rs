@@ -78,6 +78,8 @@ pub(crate) struct DataCopy {
     pub never_stands: bool,
     /// Whether the node is a replica that has not finished building its indexes.
     pub lacks_indexes: bool,
+    /// Whether the node is in its first election, or has won and not told so yet.
+    pub is_taking_over: bool,
 }
 
 /// Compares the data of two nodes of a shard (rules 1 to 3).

@@ -18,7 +18,7 @@
 //! 5. nodes.conf need not list all replicas. The primary that this node has replaced may have learnt of that only a moment ago, and
 //!    come with its old copy. So other nodes get time to tell that they are our replicas.
 //! 6. With sync commit, rule 1 holds for the members of the in-sync set: a copy cannot always tell that its files are old or cut.
-//!    A primary that is no member leaves the shard to the record.
+//!    That is only a safeguard, so the wait has an end. A primary that is no member leaves the shard to the record.
 //! 7. The wait lasts while a replica is winning an election, and no key expires during it. So if this node has been replaced, its
 //!    history is still a part of its successor's.
 //!
@@ -148,7 +148,7 @@ impl CameBack {
         let awaits_link = self.waited <= timeout.saturating_mul(timeouts) && !is_intact;
         // Each node sends its gossip at least once in half a node timeout.
         let is_recent = |tick: u64| cx.ticks - tick <= timeout - timeout / 4;
-        let may_serve_older = !histories.is_foreign() && cx.settings.allows_stale_failover && !sync.is_on();
+        let may_serve_older = !histories.is_foreign() && cx.settings.allows_stale_failover;
         let is_rival = |node: &Node| {
             let is_of_shard = node.shard == cx.me().shard && !node.owns_slots();
             let is_awaited = awaits || awaits_link && node.seen_alive_at.is_some_and(is_recent);
@@ -158,14 +158,16 @@ impl CameBack {
                 _ if sync.is_on() && !sync.may_succeed(node.id) => false,
                 // A member that has just started may not know its offset yet.
                 (has_told, _) if sync.is_on() && (!has_told || node.offset == 0) => awaits,
+                // This node is a member, so what another one has beyond its copy was never acknowledged (rule 6).
+                (true, _) if sync.is_on() => {
+                    let is_able = !node.copy.is_sick && !node.copy.never_stands;
+                    let is_under_way = node.copy.is_taking_over && !node.is_suspected() && !node.has_failed();
+                    is_of_shard && is_better && (awaits || awaits_link && is_able || is_under_way)
+                }
                 (true, _) if node.copy.never_stands && may_serve_older => false,
                 // A sick replica may never manage to take over, so its time is limited, too. A sound sibling waits less for it.
                 (true, Some(primary)) if primary == cx.myself => {
-                    is_better
-                        && (!node.copy.is_sick
-                            || awaits
-                            || awaits_link && holder.id == cx.my_id()
-                            || sync.is_on())
+                    is_better && (!node.copy.is_sick || awaits || awaits_link && holder.id == cx.my_id())
                 }
                 (true, _) => is_of_shard && is_better && is_awaited,
                 // nodes.conf tells the health that this replica had at another time, so it does not count.

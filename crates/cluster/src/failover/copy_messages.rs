@@ -34,12 +34,14 @@ impl CopyMessage {
             is_cut_off,
             never_stands,
             lacks_indexes,
+            is_taking_over,
         } = self.copy;
         let signs = [(is_unlinked, 'u'), (is_sick, 's'), (is_recent, 'r')];
         let mut signs = String::from_iter(signs.map(|(is_set, sign)| if is_set { sign } else { '-' }));
         signs.extend(is_cut_off.then_some('c'));
         signs.extend(never_stands.then_some('n'));
         signs.extend(lacks_indexes.then_some('i'));
+        signs.extend(is_taking_over.then_some('t'));
         let history = history.map_or("-".to_owned(), |history| history.to_string());
         match self.stored {
             None => format!("1 {signs} {history} {offset} -").into_bytes(),
@@ -59,6 +61,7 @@ impl CopyMessage {
             is_cut_off: signs.contains('c'),
             never_stands: signs.contains('n'),
             lacks_indexes: signs.contains('i'),
+            is_taking_over: signs.contains('t'),
         };
         Some(CopyMessage { copy, stored: if version == "1" { None } else { Some(stored.parse().ok()?) } })
     }
@@ -85,6 +88,7 @@ mod tests {
         assert_eq!(Vec::from_iter(read.iter().map(CopyMessage::encode))[1..], lines[1..]);
         assert_eq!((read[0].copy.offset, read[0].stored, read[1].copy.is_sick), (900, None, true));
         assert_eq!([4, 5].map(|at| read[at].copy.lacks_indexes), [false, true]);
+        assert_eq!([5, 6].map(|at| read[at].copy.is_taking_over), [false, true]);
         assert_eq!(CopyMessage::decode(b"3 --- - 0 0"), None);
     }
 

@@ -164,6 +164,9 @@ impl Cluster {
         if !is_manual && self.awaits_sibling(now_ms, primary) {
             return self.log_obstacle(now_ms, "A replica with a better copy is about to take over.");
         }
+        if !is_manual && self.awaits_candidate(now_ms, primary) {
+            return self.log_obstacle(now_ms, "Another replica is taking over.");
+        }
         if is_manual || self.has_turn(now_ms, primary) {
             self.request_votes(now_ms);
         }

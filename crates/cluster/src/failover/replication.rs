@@ -183,6 +183,7 @@ impl Cluster {
         self.me_mut().copy.is_recent = self.has_recent_copy(now_ms);
         self.me_mut().copy.is_cut_off =
             self.nodes[self.primary_or_myself()].has_failed() && self.is_cut_off(now_ms);
+        self.me_mut().copy.is_taking_over = self.is_taking_over(now_ms);
         let before = std::mem::replace(&mut self.told_copy, self.nodes[self.myself].copy);
         self.step(|_, cx| copy_messages::tell_change(cx, before));
     }

@@ -72,7 +72,7 @@ impl SickPrimary {
                 search.pause = (2 * search.pause).clamp(PAUSES.0, PAUSES.1);
                 search.rotation.end_round(cx.ticks + search.pause);
             }
-            Some(_) if !has_majority(cx, true) => search.log_obstacle(cx, "too few healthy voters answer"),
+            Some(_) if !has_majority(cx, true) => search.log_obstacle(cx, "too few voters answer"),
             Some(replica) => {
                 if has_majority(cx, false) || search.can_vote(cx) {
                     search.ask(cx, replica, sync.is_on() && search.pause > 0);
@@ -116,9 +116,7 @@ impl Search {
     }
 }
 
-/// Returns whether the voters that answer, and are not known to be sick, are a majority, with or without this node.
+/// Returns whether the voters that answer are a majority, with or without this node. One whose disk is full can still vote.
 fn has_majority(cx: &View<'_>, with_myself: bool) -> bool {
-    cx.has_quorum(
-        |key, node| if key == cx.myself { with_myself } else { cx.answers(key) && !node.copy.is_sick },
-    )
+    cx.has_quorum(|key, _| if key == cx.myself { with_myself } else { cx.answers(key) })
 }

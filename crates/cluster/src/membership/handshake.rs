@@ -13,10 +13,12 @@
 //! 3. If we know the name in the reply already, we drop the made-up entry, and perhaps change the known node's address.
 //! 4. If another node answers on the link to a member, the member's address is wrong. We then have no address for it
 //!    until we hear from it again.
+//! 5. A takes the slots and the gossip of B's first PONG, and sends the nodes in that gossip a MEET, too. A may copy B's data a moment
+//!    later, and has to be able to replace B even if that never speaks again.
 
 use crate::machine::Cluster;
 use crate::membership::nodes::{Node, NodeKey, Role};
-use crate::wire::codec::Header;
+use crate::wire::codec::{Header, Heartbeat};
 use crate::wire::text;
 use crate::{LinkId, LogLevel, NodeFlags, NodeId, ShardId};
 
@@ -59,6 +61,16 @@ impl Cluster {
             return;
         }
         self.add_handshake(now_ms, ip, header.port, header.other_port, header.bus_port, false);
+    }
+
+    /// Rule 5: greets the nodes of this gossip by MEET, unless we have a link to them.
+    pub(crate) fn meet_gossiped(&mut self, heartbeat: &Heartbeat) {
+        for entry in &heartbeat.gossip {
+            let key = self.nodes.find(&entry.node).filter(|&key| key != self.myself);
+            if let Some(node) = key.and_then(|key| self.nodes.get_mut(key)) {
+                node.needs_meet |= node.outbound.is_none() && node.pong_received_ms == 0;
+            }
+        }
     }
 
     fn add_handshake(

@@ -210,7 +210,7 @@ impl Node {
             .with_if(self.has_failed(), NodeFlags::FAIL)
             .with_if(self.in_handshake, NodeFlags::HANDSHAKE)
             .with_if(self.no_address, NodeFlags::NOADDR)
-            .with_if(self.needs_meet, NodeFlags::MEET)
+            .with_if(self.needs_meet && self.in_handshake, NodeFlags::MEET)
             .with_if(self.migrate_to, NodeFlags::MIGRATE_TO)
             .with_if(self.no_failover, NodeFlags::NOFAILOVER)
     }

@@ -14,7 +14,7 @@
 
 use crate::machine::Cluster;
 use crate::membership::links::{Link, MAX_INBOUND_UNSENT};
-use crate::membership::nodes::{Node, NodeKey};
+use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::wire::codec::{Body, ClaimedRole, Extension, Header, Heartbeat, Message};
 use crate::{Family, LinkId, LogLevel, MessageFlags, NodeFlags, Output};
 
@@ -54,9 +54,11 @@ impl Cluster {
     pub(crate) fn send_first_message(&mut self, now_ms: u64, link: LinkId) {
         let Some(key) = self.links.get(link).and_then(|link| link.node) else { return self.send_probe(link) };
         let Some(node) = self.nodes.get_mut(key) else { return };
+        // A stranger may have the address of a member that has been silent.
+        node.needs_meet &= node.in_handshake || node.health == Health::Online;
         let body: fn(Heartbeat) -> Body = if node.needs_meet { Body::Meet } else { Body::Ping };
         // A ping that was lost with the last link is still unanswered, and keeps its time.
-        if node.ping_sent_ms == 0 && !node.needs_meet {
+        if node.ping_sent_ms == 0 && !(node.needs_meet && node.in_handshake) {
             node.ping_sent_ms = now_ms;
         }
         self.repeat_open_slots(key);

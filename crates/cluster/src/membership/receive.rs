@@ -217,7 +217,7 @@ impl Cluster {
         &mut self,
         now_ms: u64,
         link: LinkId,
-        sender: Option<NodeKey>,
+        mut sender: Option<NodeKey>,
         header: &Header,
         heartbeat: Heartbeat,
         kind: HeartbeatKind,
@@ -228,6 +228,13 @@ impl Cluster {
             if self.check_identity(link, expected, sender, header) == Proceed::LinkClosed {
                 return;
             }
+        }
+        // The answer to our MEET counts in full (rule 5 of `handshake.rs`).
+        let met =
+            ours.filter(|&key| sender.is_none() && kind == HeartbeatKind::Pong && self.nodes[key].needs_meet);
+        if let Some(key) = met {
+            self.learn_epochs(key, header);
+            sender = met;
         }
         let has_told_copy =
             self.links.get_mut(link).is_some_and(|link| std::mem::take(&mut link.has_told_copy));
@@ -255,7 +262,7 @@ impl Cluster {
             self.clear_failure(now_ms, key);
             self.step(|parts, cx| parts.crashes.note_answer(cx, key));
         }
-        // A node whose handshake ends with this message is not its `sender` yet.
+        // A node that has met us, and whose handshake ends with this message, is not its `sender` yet.
         sender.or(ours).into_iter().for_each(|key| self.learn_core_ports(key, link));
         let Some(sender) = sender else { return };
         if self.is_from_before_promotion(sender, header) {
@@ -284,6 +291,9 @@ impl Cluster {
             self.log(LogLevel::Notice, text);
         }
         self.take_gossip(now_ms, Some(sender), &heartbeat);
+        if met.is_some() {
+            self.meet_gossiped(&heartbeat);
+        }
         self.take_extensions(now_ms, sender, &heartbeat.extensions);
     }
 
@@ -385,6 +395,9 @@ impl Cluster {
         }
         if claimant == sender {
             self.apply_claim(sender, header.config_epoch, &header.slots);
+        } else if self.nodes[claimant].has_failed() {
+            // A replica that knows no slot of its primary would never stand.
+            self.tell_missed_slots(sender, claimant, header);
         }
         self.correct_claim(sender, claimant, header);
     }

@@ -277,15 +277,14 @@ impl Cluster {
         self.become_replica_of(successor);
     }
 
-    /// Sends an UPDATE to a candidate that has missed slots which its primary got under the epoch that both of us know.
-    pub(crate) fn tell_missed_slots(&mut self, candidate: NodeKey, primary: NodeKey, request: &Header) {
+    /// Sends an UPDATE to a replica that has missed slots of its primary, unless its header has a later epoch than we know.
+    pub(crate) fn tell_missed_slots(&mut self, replica: NodeKey, primary: NodeKey, header: &Header) {
         let node = &self.nodes[primary];
         let mut slots = node.slots.clone();
         slots.difference_with(self.slots.not_claimed());
-        if node.config_epoch == request.config_epoch && slots.iter().any(|slot| !request.slots.contains(slot))
-        {
+        if node.config_epoch >= header.config_epoch && !slots.is_subset(&header.slots) {
             let (config_epoch, node) = (node.config_epoch, Some(node.id));
-            self.send_to(candidate, Body::Update { config_epoch, node, slots: Box::new(slots) });
+            self.send_to(replica, Body::Update { config_epoch, node, slots: Box::new(slots) });
         }
     }
 

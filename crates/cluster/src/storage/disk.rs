@@ -41,6 +41,7 @@ pub(crate) struct Saves {
     /// What headers may say while such a save is under way.
     facts_on_disk: Option<HeaderFacts>,
     held: VecDeque<(u64, Output)>,
+    waited_ticks: u64,
 }
 
 /// The fields of a heartbeat that must be on disk before they are sent.
@@ -62,6 +63,15 @@ impl Saves {
 
     pub fn due(&self) -> u64 {
         self.due
+    }
+
+    /// Returns for how many ticks a save has been due, and none has ended.
+    pub fn waited_ticks(&self) -> u64 {
+        self.waited_ticks
+    }
+
+    pub fn handle_tick(&mut self) {
+        self.waited_ticks += u64::from(self.is_due());
     }
 }
 
@@ -102,7 +112,7 @@ impl Cluster {
     /// Notes that this save and all earlier ones have ended, and sends the outputs that waited for them.
     pub(crate) fn note_saved(&mut self, version: u64) {
         let saves = &mut self.saves;
-        saves.done = saves.done.max(version);
+        (saves.done, saves.waited_ticks) = (saves.done.max(version), 0);
         while let Some((_, facts)) = saves.pending.pop_front_if(|(waiting, _)| *waiting <= version) {
             saves.facts_on_disk = Some(facts);
         }

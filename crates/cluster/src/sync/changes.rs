@@ -6,6 +6,7 @@
 //! ```
 //!
 //! The successor waits after its change. If it ended its link first, a primary that is up would drop it during the wait.
+//! It does not make itself the only member before it leads, because it may die first. The leader then drops its predecessor at once.
 
 use super::leader::{keep_minimum, Leader};
 use super::message::{Message, Standing};
@@ -39,6 +40,14 @@ pub(super) struct Candidacy {
     pub is_first: bool,
 }
 
+impl Candidacy {
+    /// Returns the primary that has to leave the set. One that has handed over stays, unless all replies would wait for its disk.
+    fn replaced(&self, cx: &View<'_>) -> Option<NodeId> {
+        let primary = &cx.nodes[cx.me().replica_of()?];
+        (self.paused_at.is_none() || primary.copy.is_sick).then_some(primary.id)
+    }
+}
+
 /// A node whose change has succeeded, and that does not lead yet.
 #[derive(Debug)]
 pub(super) struct Successor {
@@ -47,6 +56,8 @@ pub(super) struct Successor {
     /// `None` on a primary, and once the shell has been told to lead.
     promotion: Option<Promotion>,
     pub paused_at: Option<u64>,
+    /// The primary that has to leave the set.
+    replaced: Option<NodeId>,
     /// The version of the orders to end the link; `None` when that is done and the leases are over.
     awaits: Option<u64>,
 }
@@ -77,14 +88,18 @@ impl SyncCommit {
         cx.facts.is_told_to_lead || cx.is_replica() && self.has_part()
     }
 
-    /// Returns whether a sibling has changed the record, and may still be waiting for the leases. Another election would only
-    /// end its term, and the winner would have to wait just as long.
+    /// Returns whether another replica of this shard has changed the record, and may still be waiting for the leases or its disk.
+    /// Another change would only end its term.
     pub fn awaits_successor(&self, cx: &View<'_>) -> bool {
         let Some(shard) = &self.shard else { return false };
-        let is_live_sibling =
-            |key| key != cx.myself && cx.nodes[key].replica_of() == cx.me().replica_of() && cx.answers(key);
-        shard.learned_at.is_some_and(|tick| cx.ticks < tick + shard.lease_ticks() + COURTESY)
-            && cx.nodes.find(&shard.known().ballot.node).is_some_and(is_live_sibling)
+        let is_recent = shard.learned_at.is_some_and(|tick| cx.ticks < tick + shard.lease_ticks() + COURTESY);
+        cx.nodes.find(&shard.known().ballot.node).is_some_and(|key| {
+            let node = &cx.nodes[key];
+            let is_live = key != cx.myself && cx.answers(key);
+            is_live
+                && node.replica_of() == Some(cx.primary_or_myself())
+                && (is_recent || node.copy.is_taking_over)
+        })
     }
 
     /// Returns whether a member has to take over from this node, whatever the offsets are.
@@ -135,6 +150,9 @@ impl SyncCommit {
             shard.lease_ms = cx.settings.sync_commit_lease_ms;
             cx.todo.save_first();
         }
+        if let Some(leader) = self.leader_mut().filter(|_| !cx.saves.is_due() && !cx.todo.fsync) {
+            leader.note_saved();
+        }
         let Some(shard) = self.shard.as_ref().filter(|_| cx.routing.started()) else { return };
         let is_renamed = |own: Member| self.own_copy(cx).is_some_and(|now| now != own);
         match &shard.part {
@@ -173,7 +191,7 @@ impl SyncCommit {
     fn must_stand(&self, cx: &View<'_>) -> bool {
         let awaits_consent = self.is_founder(cx) && self.objectors(cx).next().is_some();
         let may_change = !self.is_outsider(cx) || self.is_vacant(cx);
-        !cx.is_replica() && may_change && !awaits_consent && !cx.facts.came_back
+        !cx.is_replica() && may_change && !awaits_consent && !cx.facts.came_back && !self.awaits_successor(cx)
     }
 
     /// Returns whether the record has no keys to keep, and no member is up. Then any copy is complete.
@@ -321,17 +339,13 @@ impl SyncCommit {
             }
             (Part::Candidate(_), Stage::On) if accepts_loss => alone(),
             (Part::Candidate(candidacy), Stage::On) => {
-                // A primary that has handed over stays a member, unless all replies would wait for its disk.
-                let failed = cx
-                    .me()
-                    .replica_of()
-                    .filter(|&key| candidacy.paused_at.is_none() || cx.nodes[key].copy.is_sick);
-                let is_gone = |member: &Member| {
-                    member.node == own.node || failed.is_some_and(|key| cx.nodes[key].id == member.node)
-                };
+                let replaced = candidacy.replaced(cx);
+                let is_gone = |member: &Member| member.node == own.node || Some(member.node) == replaced;
                 let others = newest.members.iter().copied().filter(|&member| member != own);
                 let staying = others.clone().filter(|member| !is_gone(member));
-                Record { members: keep_minimum(own, staying, others.filter(is_gone), min), ..newest.clone() }
+                let members =
+                    keep_minimum(own, staying, others.filter(is_gone), min.max(replaced.iter().len()));
+                Record { members, ..newest.clone() }
             }
             _ => Record { stage: Stage::Ending, ..newest.clone() },
         })
@@ -373,17 +387,19 @@ impl SyncCommit {
                 if shard.term.is_none_or(|term| term.number < record.ballot.number) =>
             {
                 let Candidacy { promotion, paused_at, is_first, .. } = *candidacy;
+                let replaced = candidacy.replaced(cx);
                 // One save has the term and the new role, when the term begins.
                 shard.term = Some(record.ballot);
                 // The shard goes on serving while the mode begins: no node has led it before.
                 match is_first {
-                    true => self.begin_term(cx, record, own),
+                    true => self.begin_term(cx, record, own, None),
                     false => {
                         shard.part = Part::Successor(Successor {
                             record,
                             own,
                             promotion,
                             paused_at,
+                            replaced,
                             awaits: Some(version),
                         })
                     }
@@ -408,21 +424,24 @@ impl SyncCommit {
         if successor.awaits.is_some() || is_told {
             return;
         }
-        let (record, own) = (successor.record.clone(), successor.own);
+        let (record, own, replaced) = (successor.record.clone(), successor.own, successor.replaced);
         // A primary that has become a replica meanwhile has no slots to inherit.
         let has_primary = cx.nodes[cx.myself].replica_of().is_some_and(|key| cx.nodes[key].is_primary());
         match successor.promotion.take().filter(|_| has_primary) {
-            _ if !is_replica => self.begin_term(cx, record, own),
+            _ if !is_replica => self.begin_term(cx, record, own, replaced),
             Some(promotion) => cx.act(Action::Lead(promotion)),
             None => self.step_down(cx),
         }
     }
 
-    fn begin_term(&mut self, cx: &mut Step<'_>, record: Record, own: Member) {
+    fn begin_term(&mut self, cx: &mut Step<'_>, record: Record, own: Member, replaced: Option<NodeId>) {
         let (version, term) = (self.next_version(), record.ballot.number);
         self.begin_transfers(cx, &record);
         let Some(shard) = &mut self.shard else { return };
-        shard.part = Part::Leader(Leader::new(record, own, version));
+        let replaced = replaced.filter(|&node| record.names(node));
+        let mut leader = Leader::new(record, own, version);
+        replaced.into_iter().for_each(|node| leader.handle_leave(node));
+        shard.part = Part::Leader(leader);
         shard.told.clear();
         shard.consents.clear();
         shard.outsiders.clear();

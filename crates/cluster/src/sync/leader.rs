@@ -8,8 +8,11 @@
 //!
 //! A member that stops or has crashed may be needed at the next start, so it is dropped at once only if that helps clients
 //! ([`Leader::review_stops`]). Otherwise it stays for as long as one that is silent.
+//!
+//! A leader whose disk is sick has to take in the replica that will succeed it. So nodes.conf counts some ballots as drawn in advance.
 
-use super::record::{Record, MAX_MEMBERS, MAX_VOTERS};
+use super::message::{Message, Standing};
+use super::record::{Record, Stage, MAX_MEMBERS, MAX_VOTERS};
 use super::{Member, Progress, SyncReport};
 use crate::NodeId;
 use canary::{is_planted, Bug};
@@ -20,6 +23,8 @@ const LEAVE_TICKS: u64 = 10;
 /// For how many ticks a shorter list of voters must be wanted while slots have no owner. During a failover, a shard may seem to
 /// have no primary.
 const SHRINK_TICKS: u64 = 10;
+/// How many ballots a leader saves in advance.
+pub(super) const SPARE_BALLOTS: u64 = 100;
 
 #[derive(Debug)]
 pub(crate) struct Leader {
@@ -39,6 +44,8 @@ pub(crate) struct Leader {
     drops_stopping: bool,
     wanted_voters: BTreeSet<NodeId>,
     shrinks_in: u64,
+    /// The highest number of a ballot that no restart would draw again; 0 until the term is saved.
+    saved_number: u64,
 }
 
 #[derive(Debug)]
@@ -80,6 +87,7 @@ impl Leader {
             drops_stopping: false,
             wanted_voters: BTreeSet::new(),
             shrinks_in: SHRINK_TICKS,
+            saved_number: 0,
             settled,
         }
     }
@@ -197,6 +205,20 @@ impl Leader {
             next.voters = std::mem::take(&mut next.next_voters);
         }
         next
+    }
+
+    /// Notes that nodes.conf has the term and the last change.
+    pub fn note_saved(&mut self) {
+        self.saved_number = self.settled.ballot.number.saturating_add(SPARE_BALLOTS);
+    }
+
+    /// Returns whether a message is safe to send although nodes.conf lacks the latest changes. A hand-over of slots is not.
+    pub fn needs_no_save(&self, message: &Message) -> bool {
+        let (Message::Store(record) | Message::Tell(record, Standing::Leader(_))) = message else {
+            return false;
+        };
+        let is_about_nodes = record.stage == Stage::On && record.holdings == self.settled.holdings;
+        record.name == self.settled.name && is_about_nodes && record.ballot.number <= self.saved_number
     }
 
     /// Notes that a change has succeeded. `version` is that of the next orders.

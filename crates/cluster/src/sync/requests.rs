@@ -156,9 +156,11 @@ impl SyncCommit {
             || waited < FAREWELL && !cx.me().is_listed && makers.any(can_drop_us)
     }
 
-    /// Returns how many replicas a change keeps in the set. A leader that stops keeps one, however slow that is, to succeed it.
+    /// Returns how many replicas a change keeps in the set. A leader that stops, or cannot store writes, keeps one to succeed it,
+    /// however slow that is.
     pub(super) fn fewest_replicas(&self, cx: &View<'_>) -> usize {
-        cx.settings.min_sync_replicas.max(usize::from(self.requests.stop != Stop::No))
+        let needs_successor = self.requests.stop != Stop::No || self.report.refuses_writes;
+        cx.settings.min_sync_replicas.max(usize::from(needs_successor))
     }
 
     /// Tells a leader which replicas stop or have crashed, and whether they hold up its clients or its hand-over to another replica.

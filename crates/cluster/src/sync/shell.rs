@@ -83,6 +83,8 @@ pub struct SyncReport {
     pub replicas: Vec<(Member, Progress)>,
     /// On a leader, whether no client has needed the other copies lately.
     pub is_idle: bool,
+    /// Whether the disk is full or fails, so that writes get `-MISCONF`.
+    pub refuses_writes: bool,
 }
 
 /// How far a replica is.

@@ -6,6 +6,7 @@
 //!     syncImports1 <job>.<offset>,...                                the last imports of this node's shard
 //! ```
 
+use super::leader::SPARE_BALLOTS;
 use super::record::{Ballot, Record, Stage};
 use super::transfers::Marks;
 use super::votes::{Vote, Votes};
@@ -62,8 +63,9 @@ impl SyncCommit {
     /// Appends the variables, each after a space.
     pub fn write_variables(&self, out: &mut String) {
         if let Some(shard) = &self.shard {
-            let _ =
-                write!(out, " {SHARD} {};{};{}", shard.known(), shard.proposer.last_number, shard.lease_ms);
+            let last_number =
+                shard.proposer.last_number.saturating_add(self.leader().map_or(0, |_| SPARE_BALLOTS));
+            let _ = write!(out, " {SHARD} {};{last_number};{}", shard.known(), shard.lease_ms);
             shard.term.into_iter().for_each(|term| _ = write!(out, ";{term}"));
         }
         self.votes.iter().for_each(|vote| _ = write!(out, " {VOTE} {vote}"));

@@ -17,6 +17,11 @@ pub struct Disk {
     /// A save with this text is written and does not end, nor does a later one.
     pub hangs_at: Option<&'static str>,
     hangs: bool,
+    /// Whether only nodes.conf has room.
+    pub is_full: bool,
+    /// How long each save with an fsync takes, and when the last one ends.
+    pub save_ms: u64,
+    busy_until: u64,
 }
 
 impl Disk {
@@ -143,7 +148,15 @@ impl World {
                 Output::Save { version, text, fsync } => {
                     let member = &mut self.members[index];
                     member.disk.write(text, fsync);
-                    if !member.disk.hangs {
+                    if member.disk.save_ms > 0 {
+                        // Saves that are asked for while one runs become one.
+                        let Disk { save_ms, busy_until, .. } = &mut member.disk;
+                        if *busy_until <= self.now + *save_ms {
+                            *busy_until = self.now.max(*busy_until) + if fsync { *save_ms } else { 0 };
+                        }
+                        let ms = *busy_until - self.now;
+                        self.after(ms, Event::Saved { to: index, incarnation, version });
+                    } else if !member.disk.hangs {
                         member.cluster.as_mut().expect("it is up").handle_saved(now, version);
                     }
                 }

@@ -1,6 +1,7 @@
 //! Sync commit: the record of a shard through failovers, restarts and the requests of operators. `sync_shell.rs` checks all
 //! the time that no committed write is lost.
 
+mod majority;
 mod moves;
 
 use crate::world::{World, NODE_TIMEOUT};

@@ -114,6 +114,7 @@ impl World {
             is_fenced,
             replicas: sync.feeds.iter().map(|(member, feed)| (*member, progress(feed))).collect(),
             is_idle: sync.is_idle,
+            refuses_writes: member.disk.is_full,
         };
         self.with_node(index, |cluster, now| cluster.set_sync_report(now, report));
     }

@@ -95,6 +95,11 @@ pub enum Event {
         incarnation: u32,
         version: u64,
     },
+    Saved {
+        to: usize,
+        incarnation: u32,
+        version: u64,
+    },
     Led {
         to: usize,
         incarnation: u32,
@@ -534,6 +539,11 @@ impl World {
             Event::Applied { to, incarnation, version } => {
                 if self.runs(to, incarnation) {
                     self.with_node(to, |cluster, now| cluster.handle_routing_applied(now, version));
+                }
+            }
+            Event::Saved { to, incarnation, version } => {
+                if self.runs(to, incarnation) {
+                    self.with_node(to, |cluster, now| cluster.handle_saved(now, version));
                 }
             }
             Event::Led { to, incarnation } => {

@@ -66,9 +66,10 @@ pub struct CopyName {
 }
 
 impl CopyName {
-    /// Reads the file. Returns `None` if it is torn, or of another version.
+    /// Reads the file. Returns `None` if it is torn, or of another version. On a full disk, empty lines follow the text.
     pub fn parse(text: &[u8]) -> Option<CopyName> {
-        let mut lines = std::str::from_utf8(text).ok()?.strip_suffix('\n')?.split('\n');
+        let mut lines =
+            std::str::from_utf8(text).ok()?.strip_suffix('\n')?.trim_end_matches('\n').split('\n');
         lines.next().filter(|head| *head == HEAD)?;
         let number = |line: &str, word: &str| line.strip_prefix(word)?.parse::<u64>().ok();
         let (record, name) = (number(lines.next()?, "record ")?, number(lines.next()?, "name ")?);
@@ -146,6 +147,7 @@ mod tests {
         for (end, name) in samples {
             let text = format!("ringslot-copy 1\nrecord 77\nname 1234\n{end}");
             assert_eq!((CopyName::parse(text.as_bytes()).as_ref(), &name.text()), (Some(&name), &text));
+            assert_eq!(CopyName::parse(format!("{text}\n\n").as_bytes()).as_ref(), Some(&name));
             assert_eq!(CopyName::parse(text.trim_end().as_bytes()), None);
             assert_eq!(CopyName::parse(text.replace("copy 1", "copy 2").as_bytes()), None);
         }

@@ -194,6 +194,12 @@ pub fn is_forbidden(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem)
 }
 
+/// Returns whether an error says that there is no room for more bytes.
+pub fn lacks_room(error: &io::Error) -> bool {
+    use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+    matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge)
+}
+
 /// Gives a file another name, in place of a file that has it. The new name survives a power cut. Whether the contents do
 /// depends on [`DataFile::sync`]. After a failure the file may have either name, and after a power cut the other one.
 pub fn rename_file(from: &Path, to: &Path) -> io::Result<()> {

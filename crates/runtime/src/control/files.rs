@@ -130,7 +130,7 @@ fn fill(file: File, rights: Option<&Permissions>, contents: &[u8]) -> io::Result
 }
 
 /// The path of a file in the same directory, with something added to the name.
-fn beside(path: &Path, added: &str) -> io::Result<PathBuf> {
+pub(super) fn beside(path: &Path, added: &str) -> io::Result<PathBuf> {
     let mut name = OsString::from(path.file_name().ok_or(io::ErrorKind::InvalidInput)?);
     name.push(added);
     Ok(path.with_file_name(name))

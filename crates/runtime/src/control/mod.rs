@@ -21,6 +21,7 @@ mod file_system;
 mod files;
 mod names;
 mod outlet;
+mod reserve;
 mod worker;
 
 use crate::clock;
@@ -28,8 +29,8 @@ use std::io;
 use std::time::Duration;
 
 pub use data_file::{
-    copy_file, file_length, is_forbidden, link_file, list_files, make_directory, move_file, remove_file,
-    rename_file, sync_name, DataFile, Syncer,
+    copy_file, file_length, is_forbidden, lacks_room, link_file, list_files, make_directory, move_file,
+    remove_file, rename_file, sync_name, DataFile, Syncer,
 };
 pub use executor::{
     spawn_executor, Around, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf,
@@ -38,6 +39,7 @@ pub use file_system::{changed_ms, free_bytes, is_same_file, modified_ms, remove_
 pub use files::{lock_file, read_file, replace_file, replace_secret_file, Durability, FileLock, SYNCED};
 pub use names::{look_up, resolve};
 pub use outlet::Outlet;
+pub use reserve::replace_reserved_file;
 pub use worker::Worker;
 
 /// A task ended by a panic.

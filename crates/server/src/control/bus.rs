@@ -58,7 +58,7 @@ use relay_check::RelayCheck;
 use requests::Requests;
 use runtime::clock::{boot_us, mono_us};
 use runtime::control::{
-    lock_file, replace_file, spawn_executor, Ctx, Durability, Executor, FileLock, ListenOptions,
+    lock_file, replace_reserved_file, spawn_executor, Ctx, Durability, Executor, FileLock, ListenOptions,
 };
 use runtime::mailbox::{Receiver, Sender};
 use saves::Saves;
@@ -202,7 +202,7 @@ fn save_at_start(
     while let Some(output) = cluster.poll_output() {
         match output {
             Output::Save { version, text, .. } => {
-                replace_file(file, &text, Durability::PowerLoss).map_err(|error| {
+                replace_reserved_file(file, &text, Durability::PowerLoss).map_err(|error| {
                     format!(
                         "cannot write {}: {error}. Mend the directory's rights or free space.",
                         file.display()

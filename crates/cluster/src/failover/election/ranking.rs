@@ -5,6 +5,9 @@
 //! 2. A sibling that goes before us, answers and can win gets up to a node timeout. So does a silent one that may have a better copy.
 //! 3. A voter that has voted refuses the candidate's siblings for a while. So a replica with siblings asks for votes only when a
 //!    majority has answered its ping. One that has reached no majority for a node timeout tells its siblings not to wait for it.
+//! 4. A request for votes leaves only when its epoch is saved. So a candidate tells its siblings at once that it is taking over, and they do
+//!    not stand meanwhile. It takes that back if its first election fails, or a save takes a node timeout.
+//! 5. With sync commit, all members have the acknowledged writes. So a sound one goes before a sick one, whatever their offsets are.
 
 use super::{FIXED_DELAY_MS, RANDOM_DELAY_MS, RANK_DELAY_MS};
 use crate::failover::best_copy;
@@ -46,10 +49,33 @@ impl Cluster {
         let is_better = |&key: &NodeKey| {
             let node = &self.nodes[key];
             let order = if self.view().answers(key) { best_copy::precedence } else { best_copy::compare };
-            !node.no_failover && order(node, self.me()).is_gt()
+            let health = self.is_sick_member(self.me()).cmp(&self.is_sick_member(node));
+            !node.no_failover && health.then(order(node, self.me())).is_gt()
         };
         let rank = if is_manual { 0 } else { self.siblings().iter().filter(|key| is_better(key)).count() };
         self.election.rank = rank as u64;
+    }
+
+    /// Rule 5.
+    fn is_sick_member(&self, node: &Node) -> bool {
+        self.sync.is_on() && node.copy.is_sick
+    }
+
+    /// Rule 4: returns whether the siblings should leave the shard to this node.
+    pub(crate) fn is_taking_over(&self, now_ms: u64) -> bool {
+        let is_first_try = self.election.request.is_some() && self.election.tries <= 1;
+        (is_first_try || self.is_being_promoted() || self.has_unsaved_promotion())
+            && self.saves.waited_ticks() < self.view().timeout_ticks()
+            && !self.is_cut_off(now_ms)
+    }
+
+    /// Rule 4: returns whether a sibling is taking over that this replica would vote for.
+    pub(super) fn awaits_candidate(&self, now_ms: u64, primary: NodeKey) -> bool {
+        self.siblings().into_iter().any(|key| {
+            self.nodes[key].copy.is_taking_over
+                && self.view().answers(key)
+                && !self.goes_before(now_ms, primary, key)
+        })
     }
 
     /// Returns whether the election may begin at once (rule 1).
@@ -109,7 +135,7 @@ impl Cluster {
     /// primary has been down for an election's time is not held up any longer.
     pub(crate) fn goes_before(&self, now_ms: u64, primary: NodeKey, sibling: NodeKey) -> bool {
         let Health::Failed { since_ms } = self.nodes[primary].health else { return false };
-        let is_willing = !self.settings.no_failover && !self.is_stopping;
+        let is_willing = !self.settings.no_failover && !self.is_stopping && !self.is_sick_member(self.me());
         self.me().replica_of() == Some(primary)
             && best_copy::is_better(self.me(), &self.nodes[sibling])
             && is_willing

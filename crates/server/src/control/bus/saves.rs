@@ -13,14 +13,15 @@
 //!    leave only a part of such a file. Then the node reads the last file that was synced: `replace_file` keeps it
 //!    beside.
 //! 4. The file is synced at the start. Other nodes hear of its contents from then on, and rely on them.
+//! 5. Spare files hold the room for the next saves, so a node whose disk is full still starts, votes and changes its role.
 
 use super::Driver;
 use crate::messages::ToBus;
 use commands::health::FileSigns;
 use commands::CommandError;
 use runtime::control::{
-    is_forbidden, read_file, remove_file, replace_file, sync_name, unless_missing, DataFile, Durability,
-    SYNCED,
+    is_forbidden, read_file, remove_file, replace_reserved_file, sync_name, unless_missing, DataFile,
+    Durability, SYNCED,
 };
 use std::io;
 use std::path::{Path, PathBuf};
@@ -76,7 +77,7 @@ impl Driver {
             if fails {
                 cx.sleep(RETRY).await;
             }
-            let write = move || replace_file(&file, &text, durability);
+            let write = move || replace_reserved_file(&file, &text, durability);
             let _ = events.push(ToBus::Saved(version, cx.spawn_io(write).await)).await;
         });
     }
@@ -141,6 +142,7 @@ pub(super) fn read_nodes_conf(file: &Path) -> io::Result<Vec<u8>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use runtime::control::replace_file;
     use runtime::simulated::{Crash, World};
 
     #[test]

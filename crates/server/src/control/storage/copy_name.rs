@@ -21,7 +21,9 @@ use canary::{is_planted, Bug};
 use config::AppendFsync;
 use replication::sync::{CopyName, Lasts, Watermark};
 use replication::Position;
-use runtime::control::{read_file, remove_file, replace_file, sync_name, unless_missing, Durability};
+use runtime::control::{
+    read_file, remove_file, replace_reserved_file, sync_name, unless_missing, Durability,
+};
 use std::cell::RefCell;
 use std::io;
 use std::path::PathBuf;
@@ -365,7 +367,10 @@ impl Storage {
     async fn write_name(&self, name: CopyName) -> io::Result<()> {
         let (file, text) = (self.name_file(), name.text());
         self.naming.state.borrow_mut().file = None;
-        self.env.cx.spawn_io(move || replace_file(&file, text.as_bytes(), Durability::PowerLoss)).await?;
+        self.env
+            .cx
+            .spawn_io(move || replace_reserved_file(&file, text.as_bytes(), Durability::PowerLoss))
+            .await?;
         let mut state = self.naming.state.borrow_mut();
         (state.promise, state.file) = (Some(name.lasts.clone()), Some(Some(name)));
         Ok(())

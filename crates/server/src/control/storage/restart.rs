@@ -4,7 +4,7 @@
 //! 2. With an AOF, no client is let in before its files are there. If the disk has no room for them, clients may read
 //!    until it has.
 
-use super::aof::base::{begin_with_dump, lacks_room, separate_from_dump};
+use super::aof::base::{begin_with_dump, separate_from_dump};
 use super::aof::end::loadable_offset;
 use super::aof::files::{aof_directory, find_manifest, manifest_text, AofFiles};
 use super::aof::load::LoadedAof;
@@ -20,7 +20,7 @@ use config::Config;
 use node::KeysHere;
 use replication::sync::Lasts;
 use replication::ReplicationId;
-use runtime::control::{file_length, is_forbidden, modified_ms, DataFile};
+use runtime::control::{file_length, is_forbidden, lacks_room, modified_ms, DataFile};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;

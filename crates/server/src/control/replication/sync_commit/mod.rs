@@ -16,6 +16,7 @@ use super::Replication;
 use crate::messages::ToBus;
 use cluster::{Progress, SyncOrders, SyncReport, SyncRole};
 use commands::facts::SyncFacts;
+use commands::health::DiskTrouble;
 use replication::sync::{self, Grant, Periods, Stage};
 use runtime::clock::boot_us;
 use runtime::control::Task;
@@ -110,6 +111,10 @@ impl Replication {
                 .log
                 .copies(|copies| copies.progress(boot_us()).map(told).collect())
                 .unwrap_or_default(),
+            refuses_writes: matches!(
+                self.env.node.health.disk().trouble,
+                Some(DiskTrouble::AofFails | DiskTrouble::SnapshotFails)
+            ),
             is_idle: boot_us() >= self.env.lines.unconfirmed_us() + IDLE_US,
         };
         let mut sync = self.sync.borrow_mut();

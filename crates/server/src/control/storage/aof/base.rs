@@ -15,9 +15,8 @@ use commands::facts::REDIS_VERSION;
 use config::Config;
 use rdb::file::{FileWriter, Origin};
 use replication::ReplicationId;
-use runtime::control::{copy_file, file_length, is_same_file, link_file, remove_file, DataFile};
+use runtime::control::{copy_file, file_length, is_same_file, lacks_room, link_file, remove_file, DataFile};
 use std::io;
-use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
 use std::path::{Path, PathBuf};
 
 /// The version of RDB in which an empty base is written.
@@ -77,11 +76,6 @@ fn copy_or_link(dump: &Path, base: &Path) -> io::Result<()> {
         dump.display()
     );
     Ok(())
-}
-
-/// Returns whether an error says that there is no room for more bytes.
-pub fn lacks_room(error: &io::Error) -> bool {
-    matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge)
 }
 
 fn write_empty_base(path: &Path) -> io::Result<()> {

@@ -13,14 +13,13 @@ mod files;
 mod retention;
 
 use self::files::{Order, Room};
-use super::aof::base::lacks_room;
 use super::Storage;
 use crate::control::hub::env::Env;
 use commands::facts::{AsideFacts, AsideSet};
 use config::Id;
 use futures_lite::future::or;
 use runtime::clock::{mono_us, unix_ms};
-use runtime::control::Worker;
+use runtime::control::{lacks_room, Worker};
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::path::PathBuf;

@@ -5,10 +5,14 @@ use crate::fleet::{Fleet, SECOND_US};
 
 /// How long the disk is sick, microseconds. That is enough for a second attempt to hand over.
 const SICK_US: u64 = 12 * SECOND_US;
+/// Writes more than the last block of an AOF holds, and leaves no data behind.
+const FILL_LAST_BLOCK: &str = "redis.call('SET', KEYS[1], string.rep('x', 5000)) redis.call('DEL', KEYS[1])";
 
 impl Fleet {
     pub(super) fn sicken_disk(&mut self, Pair { leader, .. }: Pair) -> Result<(), String> {
-        let (replicas, are_all_sick, hangs) = (self.replicas_of(leader), self.one_in(4), self.one_in(2));
+        let (replicas, are_all_sick) = (self.replicas_of(leader), self.one_in(4));
+        // Without an AOF, a full disk need not hinder a node.
+        let hangs = self.one_in(2) || self.settings.appendfsync.is_none();
         let sick: Vec<usize> = replicas.iter().copied().filter(|_| are_all_sick).chain([leader]).collect();
         self.log(format!("the disks of hosts {sick:?} are sick; they hang: {hangs}"));
         let end_us = self.world.now_us() + if are_all_sick { SICK_US / 2 } else { SICK_US };
@@ -22,6 +26,11 @@ impl Fleet {
             if !hangs || self.settings.appendfsync.is_none() || self.one_in(2) {
                 self.order(host, &["CLUSTER", "SAVECONFIG"]);
             }
+        }
+        if !hangs {
+            let account = &self.sync.clients.account;
+            let key = format!("{}:large", account.key(account.focus[0]));
+            self.order(leader, &["EVAL", FILL_LAST_BLOCK, "1", &key]);
         }
         self.aim(leader, true)?;
         let successor = |fleet: &Fleet| replicas.iter().copied().find(|&replica| fleet.serves(replica));
