@@ -4,6 +4,7 @@
 //!     a primary's stream       --applier::Applier-> errands, core by core
 //!     a primary's keys, a file --load::Loader-----> parts, core by core
 //!     snapshots of all cores   --joiner::Joiner---> one run of entries --FileWriter--> a file
+//!     snapshots and the stream --foreign::Filter--> a replica that runs Redis or Valkey
 //! ```
 //!
 //! This runs on the control plane, beside the links; the cores know nothing of it. Pure: bytes and messages in, bytes and
@@ -13,6 +14,7 @@ pub mod applier;
 mod facts;
 mod file_reader;
 mod file_writer;
+pub mod foreign;
 pub mod imports;
 pub mod joiner;
 mod lanes;

@@ -16,5 +16,6 @@ pub mod replication;
 mod rotation;
 pub mod sick_primary;
 pub mod stale;
+pub mod stopped;
 pub mod succession;
 pub mod voting;

@@ -29,6 +29,7 @@ use crate::failover::manual_failover::ManualFailover;
 use crate::failover::replication::{Replication, ReplicationOrders};
 use crate::failover::sick_primary::SickPrimary;
 use crate::failover::stale::StaleReplicas;
+use crate::failover::stopped::StoppedReplicas;
 use crate::failover::succession::Succession;
 use crate::forming::discovery::Discovery;
 use crate::forming::spread::Spread;
@@ -108,6 +109,7 @@ pub struct Cluster {
     pub(crate) reports: Reports,
     pub(crate) spread: Spread,
     pub(crate) stale: StaleReplicas,
+    pub(crate) stopped: StoppedReplicas,
     pub(crate) behind: Behind,
     pub(crate) last_copy: LastCopy,
     pub(crate) saves: Saves,
@@ -239,6 +241,7 @@ impl Cluster {
             reports: Reports::default(),
             spread: Spread::default(),
             stale: StaleReplicas::default(),
+            stopped: StoppedReplicas::default(),
             behind: Behind::default(),
             last_copy: LastCopy::default(),
             saves: Saves::default(),
@@ -327,6 +330,7 @@ impl Cluster {
         self.tick_forming(now_ms);
         self.tick_discovery(now_ms);
         self.tick_reports(now_ms);
+        self.step(|parts, cx| parts.stopped.tick(cx));
         if self.evaluation.is_fail() {
             self.todo.state = true;
         }

@@ -190,6 +190,10 @@ fn waits_for(what: &str) -> String {
 }
 
 fn of_replication(node: &Node, add: &mut impl FnMut(Problem, Option<String>)) {
+    let stopped = node.figures.as_ref().map(|figures| &figures.signs.stopped_replicas);
+    if let Some(stopped) = stopped.filter(|stopped| !stopped.is_empty()) {
+        add(problems::REPLICA_STOPPED, Some(stopped.join(", ")));
+    }
     match (node.link, node.lag) {
         (Some(Link::Stopped), _) => add(problems::STREAM_STOPPED, None),
         (Some(Link::Down), _) => add(problems::LINK_DOWN, None),

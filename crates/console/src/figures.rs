@@ -110,6 +110,8 @@ pub struct Signs {
     pub held_by: Option<String>,
     /// The good replicas and the needed ones, if `min-replicas-to-write` is in force.
     pub good_replicas: Option<(u64, u64)>,
+    /// The Redis and Valkey replicas that the node has stopped, each with what it lacks.
+    pub stopped_replicas: Vec<String>,
     /// For how much longer CLIENT PAUSE holds writes up.
     pub paused_ms: Option<u64>,
     pub is_loading: bool,
@@ -199,6 +201,9 @@ impl Figures {
                     .parse()
                     .ok()
                     .map(|good| (good, info.number::<u64>("min_slaves_to_write").max(1))),
+                stopped_replicas: Vec::from_iter(info.numbered("stopped_replica").map(|replica| {
+                    printable(format!("{} lacks {}", replica.text("addr"), replica.text("lacks")).as_bytes())
+                })),
                 paused_ms: (info.text("paused_reason") == "client_pause")
                     .then(|| info.number("paused_timeout_milliseconds")),
                 is_loading: info.text("loading") == "1",

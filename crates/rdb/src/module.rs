@@ -86,7 +86,7 @@ impl fmt::Display for ModuleId {
     }
 }
 
-fn formats() -> impl Iterator<Item = (&'static Kind, Format)> {
+pub(crate) fn formats() -> impl Iterator<Item = (&'static Kind, Format)> {
     KINDS.iter().flat_map(|&kind| kind.formats.iter().map(move |&format| (kind, format)))
 }
 

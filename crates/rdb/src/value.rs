@@ -1,5 +1,6 @@
 //! A value of any type, owned or borrowed, and the numbers of the formats.
 
+use crate::module;
 use datatypes::extension::{Extension, ExtensionRef};
 use datatypes::hash::{Hash, HashRef};
 use datatypes::list::{List, ListRef};
@@ -79,19 +80,42 @@ pub struct Newer {
     pub with_producers: u64,
     /// Values of further types.
     pub extensions: u64,
+    /// Their formats, with a bit for each.
+    formats: u32,
+    /// Whether a hash has fields that expire.
+    pub has_field_expiry: bool,
+    /// The highest database that has a value, if the caller notes that.
+    pub last_database: u16,
 }
 
 impl Newer {
     /// Counts a value, if it is such a one.
     pub fn count(&mut self, value: ValueRef<'_>) {
         self.with_producers += u64::from(value.has_producers());
-        self.extensions += u64::from(matches!(value, ValueRef::Extension(_)));
+        match value {
+            ValueRef::Hash(hash) => self.has_field_expiry |= hash.next_expiry().is_some(),
+            ValueRef::Extension(value) => {
+                let name = module::format_of(value).name;
+                self.extensions += 1;
+                self.formats |= module::formats().position(|(_, it)| it.name == name).map_or(0, |at| 1 << at);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the names of the formats of further types that were counted.
+    pub fn formats(self) -> impl Iterator<Item = &'static str> {
+        let counted = module::formats().enumerate().filter(move |(at, _)| self.formats >> at & 1 == 1);
+        counted.map(|(_, (_, format))| format.name)
     }
 
     /// Adds other counts.
     pub fn add(&mut self, other: Newer) {
         self.with_producers += other.with_producers;
         self.extensions += other.extensions;
+        self.formats |= other.formats;
+        self.has_field_expiry |= other.has_field_expiry;
+        self.last_database = self.last_database.max(other.last_database);
     }
 }
 

@@ -34,6 +34,8 @@ pub struct ReplicaFacts {
     pub without: Without,
     /// The version of RDB files that the replica is known to read, and that holds most.
     pub rdb_version: u16,
+    /// Whether the replica is a node or a tool of Ringslot.
+    pub is_ringslot: bool,
     /// The replica's copy, if it takes part in sync commit.
     pub copy: Option<CopyFacts>,
 }
@@ -67,8 +69,16 @@ impl Default for ReplicaFacts {
             snapshot_only: false,
             without: Without::default(),
             rdb_version: RDB_OF_UNKNOWN,
+            is_ringslot: false,
             copy: None,
         }
+    }
+}
+
+impl ReplicaFacts {
+    /// Returns whether the replica is a Redis or Valkey server. Tools tell no port, or do not follow a history to its next name.
+    pub fn is_foreign_server(&self) -> bool {
+        !self.is_ringslot && self.psync2 && self.port != 0 && !self.snapshot_only
     }
 }
 

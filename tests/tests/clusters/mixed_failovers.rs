@@ -1,11 +1,13 @@
-//! A shard of two different programs fails over in both directions, and keeps its data.
+//! A cluster of two different programs fails over in both directions, and keeps its data.
 //!
-//! The other two primaries differ, too. So after a crash, a replica needs the votes of both programs.
+//! A replica needs the votes of both other primaries. A mixed shard has one voter of each program, and a shard of one program has two
+//! voters of the other.
 
 use std::fs;
 use std::time::Duration;
 
 use ringslot_tests::nodes::{add_replica, await_cluster, await_in_sync_set, create, is_primary};
+use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::program::{Kind, Program};
 use ringslot_tests::replicas::wait_in_sync;
 use ringslot_tests::server::{Server, Setup, Stopped};
@@ -20,35 +22,58 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 const PRIMARY: usize = 2;
 const REPLICA: usize = 3;
 
-with_peers!(a_mixed_shard_fails_over_both_ways: valkey);
-fn a_mixed_shard_fails_over_both_ways(valkey: &Program) {
-    fail_over_both_ways(valkey, false);
+/// How the nodes keep their data.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Keeping {
+    InMemory,
+    Aof,
+    /// With an AOF, too.
+    SyncCommit,
 }
 
-/// Lets a primary of each program crash, restart, and hand over to a replica of the other program.
-pub fn fail_over_both_ways(other: &Program, has_sync_commit: bool) {
+with_peers!(a_mixed_cluster_fails_over_both_ways: valkey);
+fn a_mixed_cluster_fails_over_both_ways(valkey: &Program) {
+    fail_over_both_ways(valkey, Keeping::Aof);
+}
+
+with_peers!(a_mixed_cluster_without_an_aof_fails_over_both_ways: valkey);
+fn a_mixed_cluster_without_an_aof_fails_over_both_ways(valkey: &Program) {
+    fail_over_both_ways(valkey, Keeping::InMemory);
+}
+
+/// Lets a primary of each program crash, freeze, restart, and hand over to a replica of each program.
+pub fn fail_over_both_ways(other: &Program, keeping: Keeping) {
     let ours = &Program::subject();
     std::thread::scope(|scope| {
-        for (primary, replica) in [(ours, other), (other, ours)] {
-            scope.spawn(move || fail_over(primary, replica, has_sync_commit));
+        for (one, two) in [(ours, other), (other, ours)] {
+            scope.spawn(move || fail_over([one, two, one, two], keeping));
+            scope.spawn(move || fail_over([two, two, one, one], keeping));
         }
     });
 }
 
-fn fail_over(primary: &Program, replica: &Program, has_sync_commit: bool) {
-    let mut cluster = Cluster::start(primary, replica, has_sync_commit);
-    cluster.crash("a crash", |_, replica| {
-        wait::until(PATIENCE, || is_primary(replica).then_some(())).expect("the replica takes over");
-    });
+/// The programs are those of two voters, the primary and its replica.
+fn fail_over(programs: [&Program; 4], keeping: Keeping) {
+    let mut cluster = Cluster::start(programs, keeping);
+    cluster.crash("a crash", |_, replica| await_takeover(replica));
     cluster.switch_back();
-    cluster.crash("a restart from the AOF", |_, _| {});
+    cluster.freeze();
+    if keeping != Keeping::InMemory {
+        cluster.switch_back();
+        cluster.crash("a restart from the AOF", |_, _| {});
+    }
     // A primary of Valkey that comes back empty erases the data of its replica.
-    if primary.kind == Kind::Ringslot {
+    if programs[PRIMARY].kind == Kind::Ringslot {
         cluster.switch_back();
         cluster.crash("a restart without data", |primary, _| {
-            fs::remove_dir_all(primary.dir().join("appendonlydir")).expect("the node has an AOF");
+            let has_removed = fs::remove_dir_all(primary.dir().join("appendonlydir")).is_ok();
+            assert_eq!(has_removed, keeping != Keeping::InMemory);
         });
     }
+}
+
+fn await_takeover(replica: &Server) {
+    wait::until(PATIENCE, || is_primary(replica).then_some(())).expect("the replica takes over");
 }
 
 /// Repeats CLUSTER FAILOVER until a node is a primary.
@@ -62,20 +87,21 @@ pub fn promote(node: &Server) {
 struct Cluster {
     nodes: Vec<Server>,
     writes: Writes,
-    has_sync_commit: bool,
+    keeping: Keeping,
 }
 
 impl Cluster {
-    fn start(primary: &Program, replica: &Program, has_sync_commit: bool) -> Cluster {
-        let nodes = [primary, replica, primary, replica].map(|program| {
+    fn start(programs: [&Program; 4], keeping: Keeping) -> Cluster {
+        let nodes = programs.map(|program| {
             let setup = Setup::of(program).cores(2).cluster();
-            let setup = setup.with("appendonly", "yes").with("appendfsync", "always");
+            let has_aof = if keeping == Keeping::InMemory { "no" } else { "yes" };
+            let setup = setup.with("appendonly", has_aof).with("appendfsync", "always");
             let setup = setup.with("repl-diskless-sync-delay", "0");
-            if has_sync_commit { setup.with("sync-commit", "yes") } else { setup }.start()
+            if keeping == Keeping::SyncCommit { setup.with("sync-commit", "yes") } else { setup }.start()
         });
         create(&nodes[..REPLICA].iter().collect::<Vec<_>>());
         add_replica(&nodes[REPLICA], &nodes[PRIMARY]);
-        let cluster = Cluster { writes: Writes::to(&nodes), nodes: nodes.into(), has_sync_commit };
+        let cluster = Cluster { writes: Writes::to(&nodes), nodes: nodes.into(), keeping };
         cluster.check_after("the start");
         // A handshake has one node timeout, and a busy machine can miss a short one.
         for node in &cluster.nodes {
@@ -84,10 +110,24 @@ impl Cluster {
         cluster
     }
 
-    /// Kills the primary when its replica has some new writes, and starts it again after `meanwhile`.
-    fn crash(&mut self, what: &str, meanwhile: impl FnOnce(&Stopped, &Server)) {
+    /// Waits until the replica has some new writes.
+    fn write(&mut self) {
         self.writes.go_on_during(|| {});
         wait_in_sync(&mut self.nodes[PRIMARY].client(), &mut self.nodes[REPLICA].client());
+    }
+
+    /// Freezes the primary until its replica has taken over.
+    fn freeze(&mut self) {
+        self.write();
+        freeze(self.nodes[PRIMARY].pid());
+        await_takeover(&self.nodes[REPLICA]);
+        thaw(self.nodes[PRIMARY].pid());
+        self.check_after("a freeze");
+    }
+
+    /// Kills the primary, and starts it again after `meanwhile`.
+    fn crash(&mut self, what: &str, meanwhile: impl FnOnce(&Stopped, &Server)) {
+        self.write();
         let stopped = self.nodes.remove(PRIMARY).crash();
         meanwhile(&stopped, self.nodes.last().expect("the replica is the last node"));
         self.nodes.insert(PRIMARY, stopped.with("cluster-node-timeout", NODE_TIMEOUT_MS).start_again());
@@ -103,7 +143,7 @@ impl Cluster {
     fn check_after(&self, what: &str) {
         println!("{what} of {}", self.nodes[PRIMARY].program());
         await_cluster(&self.nodes);
-        if self.has_sync_commit {
+        if self.keeping == Keeping::SyncCommit {
             self.nodes[PRIMARY..].iter().for_each(|node| await_in_sync_set(node, 2));
         }
         self.writes.assert_none_is_lost();

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::generator::{Family, Generator, Group, Step};
+use ringslot_tests::mirror::Mirror;
 use ringslot_tests::nodes::{
     add_replica, await_cluster, await_in_sync_set, await_synchronization, create, is_primary, moved_to,
 };
@@ -23,7 +24,7 @@ use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
 use ringslot_tests::writes::Writes;
 
-use super::mixed_failovers::{fail_over_both_ways, promote};
+use super::mixed_failovers::{fail_over_both_ways, promote, Keeping};
 use crate::access::acl::say;
 
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -68,16 +69,23 @@ fn with_sync_commit() {
 #[test]
 #[ignore = "needs the last release: make test-upgrade"]
 fn a_half_upgraded_cluster_fails_over_both_ways() {
-    fail_over_both_ways(&last_release(), false);
+    fail_over_both_ways(&last_release(), Keeping::Aof);
+}
+
+#[test]
+#[ignore = "needs the last release: make test-upgrade"]
+fn a_half_upgraded_cluster_without_an_aof_fails_over_both_ways() {
+    fail_over_both_ways(&last_release(), Keeping::InMemory);
 }
 
 #[test]
 #[ignore = "needs the last release: make test-upgrade"]
 fn a_half_upgraded_cluster_with_sync_commit_fails_over_both_ways() {
-    fail_over_both_ways(&last_release(), true);
+    fail_over_both_ways(&last_release(), Keeping::SyncCommit);
 }
 
-/// Each node is stopped in whatever role it has, so both versions relay clients to each other, and share their settings.
+/// Each node is stopped in whatever role it has, so both versions relay clients to each other, and share their settings. A
+/// standby follows all the time.
 #[test]
 #[ignore = "needs the last release: make test-upgrade"]
 fn with_one_address_and_shared_settings() {
@@ -85,6 +93,8 @@ fn with_one_address_and_shared_settings() {
     let setup = Setup::of(&old).cores(2).with("appendonly", "yes").with(SECRET.0, SECRET.1);
     let mut shard = Shard::start(&setup.with("config-cluster", "yes"), 3);
     store(&shard.servers[0]);
+    let standby = Setup::subject(1).start();
+    let mut mirror = Mirror::between(&shard.servers[0], &standby, &["--standby"]).following();
     let mut count = 0;
     share_setting(&shard.servers, 0, count);
     for program in [Program::subject(), old] {
@@ -100,6 +110,10 @@ fn with_one_address_and_shared_settings() {
                 }
                 share_setting(&shard.servers, primary, count);
                 assert_is_stored(&shard.servers[primary]);
+                mirror.until("the standby has the count", |_| {
+                    let found = say(&mut standby.client(), "GET count").text();
+                    (found == count.to_string()).then_some(()).ok_or(found)
+                });
             }
         }
     }

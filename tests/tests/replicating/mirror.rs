@@ -10,6 +10,7 @@ mod hosts;
 mod indexes;
 mod memory;
 mod other_writers;
+mod planned_steps;
 mod sparing;
 mod under_load;
 mod writer;

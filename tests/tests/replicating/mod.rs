@@ -3,6 +3,7 @@
 mod acknowledgements;
 mod aside;
 mod loading_nodes;
+mod foreign;
 mod long_life;
 mod mirror;
 mod mixed_writes;

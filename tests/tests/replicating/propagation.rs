@@ -7,9 +7,10 @@
 //! ```
 //!
 //! The evicted values never reach the copy unless a command has made the snapshot keep them. So a command fails here that reads
-//! keys which it does not declare.
+//! keys which it does not declare. The same samples go to `ringslot mirror`, and to replicas that run Redis or Valkey.
 
 mod contents;
+mod readers;
 mod samples;
 
 use commands::table::Flags;

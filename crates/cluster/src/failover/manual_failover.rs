@@ -199,6 +199,12 @@ impl Cluster {
         if self.nodes[replica].replica_of() != Some(self.myself) {
             return;
         }
+        if self.stopped.has(&self.nodes[replica]) {
+            let label = self.nodes[replica].label();
+            let text =
+                format!("Manual failover denied to {label}: it is stopped at a write that it does not know");
+            return self.log(LogLevel::Warning, text);
+        }
         // Writes may still be held for an earlier request.
         let (offset, epoch) = (self.paused_offset().or(self.late_failover.offset()), self.current_epoch);
         self.manual = ManualFailover::Granted { end_ms: now_ms + TIMEOUT_MS, replica, offset, epoch };

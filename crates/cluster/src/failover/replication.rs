@@ -45,6 +45,8 @@ pub struct Replication {
     pub lacks_indexes: bool,
     /// Whether a replica has asked for data, and is still connected. The bus may not have heard of that node yet.
     pub has_replicas: bool,
+    /// On a primary, an offset that its stopped Redis and Valkey replicas have not reached; 0 if it has stopped none.
+    pub stopped_before: u64,
     /// What this node would load after a crash.
     pub files: Files,
 }
@@ -133,6 +135,7 @@ impl Cluster {
             self.election.primary_is_empty = false;
         }
         self.tell_stored_offset(now_ms);
+        self.step(|parts, cx| parts.stopped.tell(cx, replication.stopped_before));
         self.step_manual_failover(now_ms);
         // With the rest of the stream, this replica may have all that its crashed primary has stored.
         primary.into_iter().for_each(|primary| self.fail_if_agreed(now_ms, primary));

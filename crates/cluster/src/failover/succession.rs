@@ -258,6 +258,7 @@ impl Cluster {
 
     fn has_refused(&self, replica: NodeKey) -> bool {
         matches!(&self.succession, Some(search) if search.refused.contains(&replica))
+            || self.stopped.has(&self.nodes[replica])
     }
 
     /// Tells our flags to our primary and its other replicas, if this node is a replica.

@@ -155,6 +155,11 @@ impl Cluster {
         if !is_free && request.offset < self.stale.needed_by(&self.view(), candidate) {
             return Err(Some("it has missed writes of its primary (cluster-stale-failover)".to_owned()));
         }
+        // 10. The primary has sent the candidate nothing since a write that it does not know (`stopped.rs`). FORCEACK is no
+        // exception: Redis and Valkey also set it after a plain CLUSTER FAILOVER that has been denied.
+        if request.offset < self.stopped.needed_by(node) {
+            return Err(Some("its primary has stopped it at a write that it does not know".to_owned()));
+        }
         Ok(primary_key)
     }
 }

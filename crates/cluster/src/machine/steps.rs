@@ -9,6 +9,7 @@ use crate::failover::last_copy::LastCopy;
 use crate::failover::manual_failover::ManualFailover;
 use crate::failover::sick_primary::SickPrimary;
 use crate::failover::stale::StaleReplicas;
+use crate::failover::stopped::StoppedReplicas;
 use crate::forming::discovery::Discovery;
 use crate::forming::spread::Spread;
 use crate::forming::Forming;
@@ -56,6 +57,7 @@ pub(crate) struct Parts<'a> {
     pub sick_primary: &'a mut SickPrimary,
     pub spread: &'a mut Spread,
     pub stale: &'a mut StaleReplicas,
+    pub stopped: &'a mut StoppedReplicas,
     pub sync: &'a mut SyncCommit,
     pub voters: &'a mut Voters,
 }
@@ -83,6 +85,7 @@ impl Cluster {
             sick_primary: &mut self.sick_primary,
             spread: &mut self.spread,
             stale: &mut self.stale,
+            stopped: &mut self.stopped,
             sync: &mut self.sync,
             voters: &mut self.voters,
         };

@@ -149,6 +149,9 @@ impl Cluster {
             }
             (ModuleMessage::Report(report), Some(sender)) => self.receive_report(sender, link, report),
             (ModuleMessage::Copy(message), Some(sender)) => self.receive_copy(now_ms, sender, link, &message),
+            (ModuleMessage::Stopped(message), Some(sender)) => {
+                self.step(|parts, cx| parts.stopped.receive(cx, sender, message))
+            }
             (ModuleMessage::Growth(message), Some(sender)) => {
                 self.step(|parts, cx| parts.forming.receive_growth(cx, sender, message))
             }

@@ -15,6 +15,7 @@
 use crate::failover::behind::Behind;
 use crate::failover::histories::Histories;
 use crate::failover::stale::StaleReplicas;
+use crate::failover::stopped::StoppedReplicas;
 use crate::forming::{self, Forming, Phase, Promise};
 use crate::machine::Cluster;
 use crate::membership::nodes::{Health, Node, NodeKey, Nodes, Role};
@@ -119,6 +120,7 @@ impl Cluster {
             sync: Stored::default(),
             voters: Voters::default(),
             stale: StaleReplicas::default(),
+            stopped: StoppedReplicas::default(),
             histories: Histories::default(),
         };
         let mut lines = Vec::new();
@@ -158,6 +160,7 @@ impl Cluster {
         cluster.sync = SyncCommit::from_stored(loader.sync);
         cluster.nodes.set_electorate(loader.voters.electorate());
         (cluster.voters, cluster.stale, cluster.histories) = (loader.voters, loader.stale, loader.histories);
+        cluster.stopped = loader.stopped;
         for line in &lines {
             for slot in line.slots.iter().flat_map(|range| range.slots()) {
                 match cluster.slots.owner(slot) {
@@ -251,6 +254,7 @@ impl Cluster {
             self.behind.write_variables(&mut out);
         }
         self.stale.write_variables(&mut out);
+        self.stopped.write_variables(&mut out);
         self.sync.write_variables(&mut out);
         out.push('\n');
         out.into_bytes()
@@ -293,6 +297,7 @@ struct Loader {
     sync: Stored,
     voters: Voters,
     stale: StaleReplicas,
+    stopped: StoppedReplicas,
     histories: Histories,
 }
 
@@ -326,6 +331,8 @@ impl Loader {
                 self.forming.founded = number(pair[1])?;
             } else if pair[0].eq_ignore_ascii_case("missed1") {
                 self.stale.read(pair[1]).ok_or(LoadProblem::Fields)?;
+            } else if pair[0].eq_ignore_ascii_case("stopped1") {
+                self.stopped.read(pair[1]).ok_or(LoadProblem::Fields)?;
             } else if pair[0].eq_ignore_ascii_case("growth1") {
                 self.forming.phase = Phase::parse(pair[1]);
             } else {

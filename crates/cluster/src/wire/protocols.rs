@@ -5,6 +5,7 @@
 
 use crate::failover::copy_messages::CopyMessage;
 use crate::membership::loads::Loads;
+use crate::failover::stopped::StoppedMessage;
 use crate::membership::reports::Report;
 use crate::moves::{atomic_slots, notices, open_slots};
 use crate::wire::codec::Body;
@@ -45,6 +46,8 @@ pub enum Protocol {
     Lockdown,
     /// That a node loads its data.
     Loads,
+    /// The Redis and Valkey replicas that a primary has stopped.
+    Stopped,
 }
 
 impl Protocol {
@@ -68,6 +71,7 @@ impl Protocol {
             Copy,
             Lockdown,
             Loads,
+            Stopped,
         ]
     };
 
@@ -90,6 +94,7 @@ impl Protocol {
             Protocol::Copy => b"RINGCOPY",
             Protocol::Lockdown => b"RINGLOCK",
             Protocol::Loads => b"RINGLOAD",
+            Protocol::Stopped => b"RINGSTOP",
         }
     }
 }
@@ -114,6 +119,7 @@ pub(crate) enum ModuleMessage {
     Report(Report),
     Copy(CopyMessage),
     Loads(Loads),
+    Stopped(StoppedMessage),
 }
 
 impl ModuleMessage {
@@ -134,6 +140,7 @@ impl ModuleMessage {
             Protocol::Voters => Self::Voters(voters::Message::decode(&payload)?),
             Protocol::Copy => Self::Copy(CopyMessage::decode(&payload)?),
             Protocol::Loads => Self::Loads(Loads::decode(&payload)?),
+            Protocol::Stopped => Self::Stopped(StoppedMessage::decode(&payload)?),
             Protocol::Report => Self::Report(Report::decode(&payload)?),
         })
     }
@@ -155,6 +162,7 @@ impl ModuleMessage {
             Self::Voters(message) => (Protocol::Voters, message.encode()),
             Self::Copy(message) => (Protocol::Copy, message.encode()),
             Self::Loads(loads) => (Protocol::Loads, loads.encode()),
+            Self::Stopped(message) => (Protocol::Stopped, message.encode()),
             Self::Report(report) => (Protocol::Report, report.encode()),
         };
         Body::Module { id: protocol.module(), kind: 0, payload }

@@ -118,6 +118,7 @@ impl Data {
             lacks_indexes: self.lacks_indexes,
             has_replicas: false,
             files: self.files,
+            stopped_before: 0,
         }
     }
 

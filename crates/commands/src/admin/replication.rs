@@ -96,7 +96,7 @@ fn replconf(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
                 b"eof" => facts.eof = true,
                 b"psync2" => facts.psync2 = true,
                 // Ringslot sends the first two, in this order, and Redis 8 the third.
-                b"rdb12" => facts.rdb_version = FIELD_EXPIRY,
+                b"rdb12" => (facts.rdb_version, facts.is_ringslot) = (FIELD_EXPIRY, true),
                 b"rdb13" | b"rdb-channel-repl" => facts.rdb_version = PRODUCERS,
                 _ => {}
             },

@@ -590,6 +590,9 @@ fn replication(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
         ];
         report.row("slave", number, columns);
     }
+    for (number, (address, lack)) in facts.stopped_replicas.iter().enumerate() {
+        report.row("stopped_replica", number, [("addr", Value::from(address)), ("lacks", lack.into())]);
+    }
     let (former, second) = facts.former.map_or((ReplicationId::NONE, -1), |(id, until)| (id, until as i64));
     let (first, length) = facts.backlog.unwrap_or_default();
     report.field("master_failover_state", facts.failover.name());

@@ -29,6 +29,11 @@ impl CommandError {
         fixed("NOMASTERLINK Can't SYNC while not leading my shard")
     }
 
+    /// PSYNC comes from a replica that is stopped, because it lacks this. After any other code, it would try SYNC.
+    pub fn no_sync_while_lacking(what: impl std::fmt::Display) -> CommandError {
+        CommandError::Text(Cow::Owned(format!("NOMASTERLINK Can't SYNC with a replica that lacks {what}")))
+    }
+
     /// PSYNC asks for a part of the data, but the replica cannot read a snapshot of unknown length.
     pub fn filter_without_eof() -> CommandError {
         fixed("ERR Filtered replica requires EOF capability")

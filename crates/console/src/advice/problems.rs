@@ -173,6 +173,12 @@ pub const STREAM_STOPPED: Problem = problem(
     "Replication has stopped at a command that the replica cannot apply",
     "The replica's data grows old. INFO replication names the command. Upgrade the replica, or stop using the command.",
 );
+pub const REPLICA_STOPPED: Problem = problem(
+    Critical,
+    0,
+    "A primary has stopped a Redis or Valkey replica at a write that the replica does not know",
+    "The replica's data grows old, so do not promote it. Replace it, or delete the keys that it cannot hold.",
+);
 pub const LINK_DOWN: Problem = problem(
     Warning,
     3,

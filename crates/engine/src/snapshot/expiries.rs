@@ -2,7 +2,7 @@
 //!
 //! Only Redis 7.4 and Valkey 9 and later read such times in a file, and Redis 7.4 cannot be told from older versions. So
 //! a replica that is not known to read them gets the hash without times, and the times as
-//! HPEXPIREAT in the stream. One that does not know the command passes it over, as it does when a client sends it here.
+//! HPEXPIREAT in the stream. One that does not know the command gets no such snapshot.
 //!
 //! 1. The commands are logged in the turn that writes the hash, before any that changes it. So the replica has the same
 //!    fields when they come.

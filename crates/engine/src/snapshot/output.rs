@@ -172,6 +172,7 @@ impl Output {
         while !self.writer.step(value, STEP, &mut self.bytes) {}
         self.keys += 1;
         self.newer.count(value);
+        self.newer.last_database = self.newer.last_database.max(db);
         self.pace.written += 1;
     }
 
@@ -217,6 +218,7 @@ impl Output {
         if !std::mem::replace(&mut huge.begun, true) {
             self.keys += 1;
             self.newer.count(value);
+            self.newer.last_database = self.newer.last_database.max(huge.db);
             self.huge_writer.set_huge(true);
             self.huge_writer.begin_part();
             self.huge_writer.begin(huge.db, &huge.key, huge.expiry, huge.usage, value, &mut bytes);

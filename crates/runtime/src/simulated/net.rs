@@ -171,6 +171,11 @@ impl End {
             if taken >= DAMAGED_FROM && self.world.0.net.borrow().damaging.contains(&(pipe.from, pipe.to)) {
                 piece[taken / 2] ^= 1;
             }
+            for (_, old, new) in self.world.0.net.borrow().rewrites.iter().filter(|it| it.0 == pipe.from) {
+                if let Some(start) = piece.windows(old.len()).position(|window| window == *old) {
+                    piece[start..start + new.len()].copy_from_slice(new);
+                }
+            }
             pipe.pieces.push_back((at, piece));
             pipe.len += taken;
             pipe.announce(&self.world, at);
@@ -359,6 +364,7 @@ pub(super) struct Net {
     refusing: HashSet<(HostId, HostId)>,
     /// Directions in which long pieces arrive with a wrong bit.
     damaging: HashSet<(HostId, HostId)>,
+    rewrites: Vec<(HostId, &'static [u8], &'static [u8])>,
     /// Directions with another longest way, microseconds.
     slow: HashMap<(HostId, HostId), u64>,
     /// Listeners to everything that goes to this port, or comes from it.
@@ -433,6 +439,11 @@ impl World {
             true => net.damaging.insert((from, to)),
             false => net.damaging.remove(&(from, to)),
         };
+    }
+
+    /// Replaces the first occurrence of a text in each piece that a host sends.
+    pub fn rewrite<const N: usize>(&self, from: HostId, old: &'static [u8; N], new: &'static [u8; N]) {
+        self.0.net.borrow_mut().rewrites.push((from, old, new));
     }
 
     /// How long the way from one host to another takes at most, microseconds. None: as usual.

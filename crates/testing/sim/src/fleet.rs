@@ -151,6 +151,11 @@ pub fn run_impossible_command(seed: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(Fleet::send_impossible_command)
 }
 
+/// Writes what a replica of another server does not know, and checks that neither WAIT nor a failover counts on it.
+pub fn run_foreign_replica(seed: u64) -> Result<Summary, Failure> {
+    Fleet::cluster(seed).run_scenario(Fleet::stop_foreign_replica)
+}
+
 /// Sends a replica an atomic slot migration that fails, and checks that none of its keys is seen or stays.
 pub fn run_failed_import(seed: u64) -> Result<Summary, Failure> {
     Fleet::cluster(seed).run_scenario(Fleet::send_import_that_fails)

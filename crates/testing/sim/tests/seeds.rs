@@ -246,6 +246,11 @@ fn a_cluster_with_shrunk_limits_survives_faults() {
 }
 
 #[test]
+fn a_replica_of_another_server_is_stopped_before_a_write_that_it_does_not_know() {
+    run_all(0..4, fleet::run_foreign_replica);
+}
+
+#[test]
 fn a_replica_that_cannot_apply_a_command_neither_acknowledges_nor_takes_over() {
     run_all(0..12, fleet::run_impossible_command);
 }

@@ -63,6 +63,11 @@ impl Sample {
         self.heading.split(' ').any(|word| word == condition)
     }
 
+    /// Returns whether the line begins with a command of hashes.
+    pub fn is_on_hash(&self) -> bool {
+        self.line.starts_with('H')
+    }
+
     /// Returns whether this is a sample of the command with this name in the table.
     pub fn is_of(&self, name: &str) -> bool {
         let last = self.line.rsplit("; ").next().unwrap_or_default();

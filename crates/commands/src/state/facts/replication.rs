@@ -27,6 +27,8 @@ pub struct ReplicationFacts {
     pub primary: Option<PrimaryFacts>,
     /// The replicas that follow this node.
     pub replicas: Vec<ReplicaRow>,
+    /// The Redis and Valkey replicas that this node has stopped: the address of each, and what it lacks.
+    pub stopped_replicas: Vec<(String, String)>,
     /// The links by which this node imports slots.
     pub imports: Vec<LinkClient>,
     /// The replication id of this node's history.

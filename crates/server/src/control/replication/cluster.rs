@@ -91,6 +91,7 @@ impl Replication {
         let lacks_indexes = self.env.node.index_status.is_unfinished();
         let down = self.downstream.borrow();
         let has_replicas = !down.replicas.is_empty() || !down.arriving.is_empty();
+        let stopped_before = down.stops.offset();
         drop(down);
         let position = self.position();
         let files =
@@ -104,7 +105,7 @@ impl Replication {
             ..Default::default()
         };
         state.is_loading = position.is_some() && self.loading.is_under_way();
-        let Some(primary) = &up.primary else { return cluster::Replication { offset, ..state } };
+        let Some(primary) = &up.primary else { return cluster::Replication { offset, stopped_before, ..state } };
         if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
             let facts = primary.facts(0);
             (state.offset, state.last_heard_ms, state.primary) = (offset, facts.data_as_of_ms(), facts.id);

@@ -7,6 +7,7 @@
 //!
 //! Each replica has a task that writes and one that reads. The writer first sends the items of the replica's queue
 //! (replies, the snapshot), and then the stream. It reads the stream from the history, which all replicas share.
+//! For a Redis or Valkey replica, both go through a filter (`foreign.rs`).
 
 use super::{Downstream, Replication};
 use crate::control::hub::operations::Operation;
@@ -15,6 +16,7 @@ use crate::control::log::Feed;
 use crate::control::snapshot::Item;
 use crate::control::stream::{Outlet, ReadHalf, Stream, WriteHalf};
 use crate::messages::ToHub;
+use apply::foreign::{Admission, Filter, Lack};
 use commands::facts::{LinkClient, Traffic};
 use commands::{CommandError, Session};
 use config::Id;
@@ -35,8 +37,8 @@ const PIECE: usize = 256 << 10;
 /// What a replica has asked for, while its core hands over the connection.
 #[derive(Debug)]
 pub struct Attach {
-    facts: Arc<ReplicaFacts>,
-    client: LinkClient,
+    pub(super) facts: Arc<ReplicaFacts>,
+    pub(super) client: LinkClient,
     /// The id of the replica's history and the first offset that it lacks. `None` if the replica speaks the old
     /// protocol (SYNC).
     known: Option<(Vec<u8>, i64)>,
@@ -65,7 +67,9 @@ pub struct Replica {
     /// Whether the history has got a new id that the replica does not know. Such a replica gets nothing more, and has
     /// to connect again.
     pub is_outdated: bool,
-    /// The way by which cores send the stream, at the log's desk.
+    /// Checks what a Redis or Valkey replica is sent.
+    pub filter: Option<Filter>,
+    /// The way by which cores send the stream, at the log's desk. They pass no filter.
     outlet: Option<Arc<Outlet>>,
     /// The tasks that read and write. They end when the replica is dropped.
     tasks: Vec<Task<()>>,
@@ -114,6 +118,8 @@ impl Replica {
 enum Next {
     Item(Item),
     Stream,
+    /// The last piece of the stream, which may be empty. The replica lacks something for the byte at this offset.
+    Stop(Lack, u64),
     Nothing,
     End,
 }
@@ -137,7 +143,15 @@ impl Replication {
         }
         let command = if known.is_some() { "psync" } else { "sync" };
         let client = LinkClient::of(&session, command, runtime::clock::unix_ms());
-        let attach = Attach { facts: session.replica.unwrap_or_default(), client, known };
+        let mut attach = Attach { facts: session.replica.unwrap_or_default(), client, known };
+        match self.admit(&attach) {
+            _ if takes_over => {}
+            Admission::Free => {}
+            Admission::Refused(lack) => {
+                return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_while_lacking(lack)))
+            }
+            Admission::FullSync => attach.known.iter_mut().for_each(|known| *known = (b"?".to_vec(), -1)),
+        }
         match takes_over {
             true => self.env.operations.push(Operation::TakeOver(answer.client, attach)),
             false => self.fetch_connection(answer.client, attach),
@@ -251,6 +265,7 @@ impl Replication {
         let has_returned = self.env.config().cluster_enabled()
             && self.log.history().former().is_some()
             && (has_data || !self.has_replicas());
+        let filter = feeder.facts().is_foreign_server().then(Filter::default);
         let mut replica = Replica {
             feeder,
             peer: stream.peer_addr(),
@@ -263,7 +278,8 @@ impl Replication {
             has_returned,
             awaits_file: false,
             is_outdated: false,
-            outlet: stream.outlet().map(Arc::new),
+            outlet: stream.outlet().filter(|_| filter.is_none()).map(Arc::new),
+            filter,
             tasks: Vec::new(),
         };
         term.into_iter().for_each(|term| replica.queue(Item::text(term.line())));
@@ -357,6 +373,7 @@ impl Replication {
 
     /// Sends a replica its queue and the stream, until the connection ends. Returns why it ended.
     async fn write_to(&self, id: u64, mut writer: WriteHalf) -> String {
+        self.learn_abilities(id).await;
         let mut stream = Vec::new();
         loop {
             let next = self.next_for(id, &mut stream);
@@ -370,6 +387,12 @@ impl Replication {
                     continue;
                 }
                 Next::End => return "it got the snapshot that it asked for".to_string(),
+                Next::Stop(lack, offset) => {
+                    self.stop_replica(id, lack, offset);
+                    // The link ends in any case.
+                    let _ = writer.write_all(&stream).await;
+                    return format!("it lacks {lack}");
+                }
                 Next::Stream => writer.write_all(&stream).await,
                 Next::Item(item) => item.write(&self.env.cx, &mut writer).await,
             };
@@ -383,11 +406,19 @@ impl Replication {
     /// Returns the next step of a replica's writer. A piece of the stream is copied into `stream`.
     fn next_for(&self, id: u64, stream: &mut Vec<u8>) -> Next {
         let (mut down, history) = (self.downstream.borrow_mut(), self.log.history());
-        let Some(replica) = down.replicas.get_mut(&id) else { return Next::End };
+        let Downstream { replicas, stops, .. } = &mut *down;
+        let Some(replica) = replicas.get_mut(&id) else { return Next::End };
         let now_ms = runtime::clock::unix_ms();
         replica.writing_since_ms = None;
         if replica.is_outdated {
             return Next::Nothing;
+        }
+        stream.clear();
+        let is_in_snapshot = replica.feeder.stage() == ReplicaStage::Snapshot;
+        if let Some(Err(lack)) =
+            replica.filter.as_ref().filter(|_| is_in_snapshot).map(Filter::check_snapshot)
+        {
+            return Next::Stop(lack, history.offset());
         }
         while let Some(item) = replica.queue.pop_front() {
             replica.queued -= item.counted();
@@ -396,13 +427,14 @@ impl Replication {
                     return Next::End;
                 }
                 replica.feeder.end_snapshot(marked, now_ms);
+                replica.foreign_name().into_iter().for_each(|name| stops.handle_synced(&name));
                 tracing::info!("Synchronization with replica {} succeeded", replica.name());
                 continue;
             }
             replica.writing_since_ms = Some(now_ms);
             return Next::Item(item);
         }
-        stream.clear();
+        let first = replica.feeder.needs().unwrap_or(0);
         loop {
             let more = replica.feeder.to_send(&history);
             let more = &more[..more.len().min(PIECE - stream.len())];
@@ -413,12 +445,13 @@ impl Replication {
             let length = more.len();
             replica.feeder.sent(length);
         }
-        match stream.is_empty() {
-            true => Next::Nothing,
-            false => {
-                replica.writing_since_ms = Some(now_ms);
-                Next::Stream
-            }
+        if stream.is_empty() {
+            return Next::Nothing;
+        }
+        replica.writing_since_ms = Some(now_ms);
+        match replica.filter.as_mut().map(|filter| filter.check_stream(stream)) {
+            Some(Err(lack)) => Next::Stop(lack, first + stream.len() as u64),
+            _ => Next::Stream,
         }
     }
 
@@ -450,6 +483,7 @@ impl Replication {
         let carried = Traffic { received: counters.received.get(), sent: counters.sent.get() };
         let second = self.downstream.borrow_mut().timers.poll_second(carried, now_ms);
         let ended = self.check_replicas(second, now_ms);
+        self.tick_stops();
         let mut down = self.downstream.borrow_mut();
         let (is_alone, ping_ms) =
             (down.replicas.is_empty(), config.number(Id::ReplPingReplicaPeriod) as u64 * 1000);

@@ -80,6 +80,9 @@ impl Replication {
             (self.downstream.borrow_mut(), self.log.history().id(), self.log.offset());
         for (_, replica) in down.replicas.iter_mut().filter(|(key, _)| plan.members.contains(key)) {
             replica.feeder.begin_snapshot(offset);
+            if let Some(filter) = &mut replica.filter {
+                self.env.node.functions.all().0.iter().for_each(|library| filter.note_library(&library.code));
+            }
             if !replica.feeder.is_silent() {
                 replica.queue(Item::text(format!("+FULLRESYNC {id} {offset}\r\n")));
             }

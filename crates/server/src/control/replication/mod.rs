@@ -1,7 +1,7 @@
 //! Replication: feeds this node's replicas, follows this node's primary, and changes between the two roles.
 //!
 //! ```text
-//!     Log --> a writer for each replica <-- Snapshots                     (feed.rs, full_sync.rs; WAIT: waits.rs)
+//!     Log --> a writer for each replica <-- Snapshots                     (feed.rs, full_sync.rs, foreign.rs; WAIT: waits.rs)
 //!     cores <--errands-- Applier <-- reader <-- the primary               (follow.rs, replace.rs, halt.rs, primary.rs)
 //!     REPLICAOF, FAILOVER, the cluster --> operations, one at a time      (roles.rs, failover.rs, cluster.rs)
 //!     the cluster's orders --> terms, and what the copies hold            (sync_commit/)
@@ -18,6 +18,7 @@ mod cluster;
 mod failover;
 mod feed;
 mod follow;
+mod foreign;
 mod fork;
 mod full_sync;
 mod halt;
@@ -50,6 +51,7 @@ use super::log::Log;
 use super::snapshot::Snapshots;
 use super::storage::{Loading, Storage};
 use crate::messages::ToHub;
+use apply::foreign::Stops;
 use commands::facts::{FailoverState, LinkClient, LinkState, PrimaryFacts, ReplicaRow, ReplicationFacts};
 use replication::{ReplicaStage, Waits};
 use runtime::mailbox::Sender;
@@ -91,6 +93,7 @@ struct Downstream {
     refuses_replicas: bool,
     /// Whether the history has the id that it got at the start, and no replica has heard that.
     has_unknown_id: bool,
+    stops: Stops,
     waits: Waits<Waiter>,
     /// The offset of the stream after the last request for acknowledgements.
     asked_at: u64,
@@ -193,6 +196,9 @@ impl Replication {
                 .map(|primary| primary.facts(processed))
                 .or_else(|| up.first_primary.clone()),
             replicas: down.replicas.values().map(row).collect(),
+            stopped_replicas: Vec::from_iter(
+                down.stops.shown(foreign::now_ms()).map(|(name, lack)| (name.to_owned(), lack.to_string())),
+            ),
             imports: down.imports.values().cloned().collect(),
             id: history.id(),
             former: history.former(),

@@ -112,6 +112,7 @@ impl Replication {
     async fn end_primary(&self) {
         let highest = self.cores.applied(self.cores.tell()).await;
         self.holds.release(HeldFor::Role);
+        self.downstream.borrow_mut().stops = Default::default();
         let waits = self.downstream.borrow_mut().waits.remove(|_| true);
         waits.iter().for_each(|wait| self.refuse_wait(wait, &CommandError::no_longer_primary()));
         if self.log.is_kept() {

@@ -330,6 +330,7 @@ impl Snapshots {
             open.written += part.keys;
             open.parts += 1;
             open.newer.add(part.newer);
+            self.replication.get().note_values(&open.plan.members, part.newer);
             let (keys, part) = (part.keys, Rc::new(Part::new(part, &open.overflow, &self.env)));
             if !matches!(open.plan.way, Way::File(_)) {
                 open.overflow.add(&part);
@@ -389,9 +390,7 @@ impl Snapshots {
             && matches!(plan.entries, Some(SnapshotFormat::Rdb(version)) if !holds_producers(version))
         {
             let why = match plan.purpose {
-                Purpose::FullSync => {
-                    "Its replicas do not tell that they know XADD with IDMP, and may miss such entries"
-                }
+                Purpose::FullSync => "Its replicas do not tell that they know XADD with IDMP",
                 Purpose::Save | Purpose::Rewrite | Purpose::Export | Purpose::StrayKeys => {
                     "Valkey's format has no room for them: see snapshot-format"
                 }

@@ -1,4 +1,5 @@
 //! A primary sends what only Valkey and newer versions of Redis do. DEBUG REPLICATE puts these commands into its stream.
+//! Or a replica poses as Valkey, and its primary writes what Valkey does not know.
 
 use super::host::BALLAST;
 use super::{Fleet, PRIMARIES, SECOND_US};
@@ -43,6 +44,49 @@ impl Fleet {
         self.expect_ok(replica, &["CLUSTER", "REPLICATE", &name])?;
         self.wait_until_healthy()?;
         self.check_still_held(&secured)?;
+        self.final_checks()
+    }
+
+    /// Writes a type that a replica of Valkey lacks. Checks that the replica counts neither for WAIT nor in a failover, also when the
+    /// primary or the voters restart, and that it follows again when the key is gone.
+    pub(super) fn stop_foreign_replica(&mut self) -> Result<(), String> {
+        // The replica tells neither Ringslot's capabilities nor its history, and does not answer the question for its commands.
+        for host in &self.hosts[PRIMARIES..] {
+            self.world.rewrite(host.id, b"rdb12", b"other");
+            self.world.rewrite(host.id, b"rdb13", b"other");
+            self.world.rewrite(host.id, b"RINGCOPY", b"OTHERONE");
+        }
+        self.hosts[..PRIMARIES]
+            .iter()
+            .for_each(|host| self.world.rewrite(host.id, b"COMMAND\r", b"UNKNOWN\r"));
+        let (primary, replica) = self.form_with_writers()?;
+        let key = key_of(primary);
+        let count =
+            |fleet: &mut Fleet, write: &[&str]| fleet.ask_in_turn(primary, &[write, &["WAIT", "1", "2000"]]);
+        if count(self, &["JSON.SET", &key, "$", "{}"])? != Answer::Integer(0) {
+            return Err(format!("host {replica} acknowledges a type that it lacks"));
+        }
+        self.expect_ok(replica, &["CLUSTER", "FAILOVER"])?;
+        self.pass(10 * SECOND_US)?;
+        self.expect_ok(primary, &["SAVE"])?;
+        self.crash(primary, self.any_crash());
+        if self.random(2) == 0 {
+            for voter in (0..PRIMARIES).filter(|&voter| voter != primary) {
+                self.crash(voter, self.any_crash());
+                self.start(voter);
+            }
+        }
+        self.pass(30 * SECOND_US)?;
+        self.start(primary);
+        self.pass(20 * SECOND_US)?;
+        if self.is_primary(replica) || count(self, &["JSON.SET", &key, "$.n", "1"])? != Answer::Integer(0) {
+            return Err(format!("host {replica} counts, although it is stopped"));
+        }
+        if self.ask(primary, &["DEL", &key])? != Answer::Integer(1) {
+            return Err(format!("host {primary} has lost {key}"));
+        }
+        self.pass(20 * SECOND_US)?;
+        self.wait_until_healthy()?;
         self.final_checks()
     }
 

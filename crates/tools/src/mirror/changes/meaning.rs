@@ -2,7 +2,7 @@
 
 use super::expiries::Part;
 use crate::mirror::key::Key;
-use commands::table::KeyFlags;
+use commands::table::{Flags, KeyFlags, Run};
 use commands::{Command, Table};
 use resp::{parse_integer, Args, Response};
 use slot::{Slot, SlotRange, SlotSet};
@@ -52,11 +52,10 @@ pub fn of_command(args: Args<'_>) -> Meaning<'_> {
     let is_script = |row: &Command| matches!(row.name, "eval" | "evalsha" | "fcall");
     let changes_keys =
         |row: &Command| (row.is_write() || row.name == "pfcount") && row.first_key(args).is_some();
-    match Table::standard().find(args) {
-        Some((_, row)) if changes_keys(row) && !is_script(row) && !row.name.starts_with("ft.") => {
-            return Meaning::Write(Write { args, row })
-        }
-        _ => {}
+    let row = Table::standard().find(args).map(|(_, row)| row);
+    if let Some(row) = row.filter(|row| changes_keys(row) && !is_script(row) && !row.name.starts_with("ft."))
+    {
+        return Meaning::Write(Write { args, row });
     }
     let slot = |at: usize| Slot::new(number(args.try_get(at))?.try_into().ok()?);
     let slots = |ranges: Option<Vec<SlotRange>>| match ranges {
@@ -81,8 +80,15 @@ pub fn of_command(args: Args<'_>) -> Meaning<'_> {
         name if name == b"function" || name.starts_with(b"ft.") || name.starts_with(b"_ft.") => {
             Meaning::Definitions
         }
+        _ if row.is_some_and(is_for_replicas_only) => Meaning::Nothing,
         _ => Meaning::Unknown,
     }
+}
+
+/// Returns whether a command of the table changes no data, such as the ECHO that carries a note to a successor. The table decides, so
+/// that a node can put any such command into its stream.
+fn is_for_replicas_only(row: &Command) -> bool {
+    !row.flags.has(Flags::WRITE.or(Flags::MAY_REPLICATE)) && !matches!(row.run, Run::Script(_))
 }
 
 /// Returns the key that a keyspace event has changed, and whether the event is a deletion.
@@ -275,6 +281,22 @@ mod tests {
         for command in ["EVAL x 1 k", "GRAPH.QUERY g x", "SELECT x"] {
             assert!(matches!(of_command(words(command).args(0)), Meaning::Unknown), "{command}");
         }
+    }
+
+    /// A replica applies only commands of the table. So this is all that a node can put into its stream.
+    #[test]
+    fn each_command_of_the_table_has_a_meaning() {
+        let is_unknown = |row: &&Command| {
+            let mut command: Vec<&str> = row.name.split('|').collect();
+            command.resize(command.len().max(row.arity.unsigned_abs().into()), "1");
+            matches!(of_command(OwnedBatch::of(&command).args(0)), Meaning::Unknown)
+        };
+        // A node sends the effects of these, and never the commands.
+        let is_sent = |row: &&Command| {
+            !matches!(row.run, Run::Script(_)) && !["migrate", "xreadgroup"].contains(&row.name)
+        };
+        let unknown = Table::standard().rows().filter(is_sent).filter(is_unknown);
+        assert_eq!(Vec::from_iter(unknown.map(|row| row.name)), [""; 0]);
     }
 
     #[test]
