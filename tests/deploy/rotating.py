@@ -163,11 +163,12 @@ def rotate_set_up_of_init(hosts: list[Host], balancer: Host) -> Cluster:
     rotate_passwords(cluster)
     cluster.follow("> secrets/cluster.old", 'set cluster-secret "', 'cluster-secret-also ""')
     renew_certificates(cluster)
+    clients[0].incr("count")
     cluster.follow("ca-old.key")
     hand_out_ca(cluster, balancer)
     renew_certificates(cluster)
-    # Only the last step may close a client.
-    count = max(client.incr("count") for client in clients)
+    # Only a reload of the load balancer and the last step may close a client.
+    count = max(client.incr("count") for client in clients[1:])
     cluster.follow("cp ca-new.crt")
     hand_out_ca(cluster, balancer)
     cluster.await_health()

@@ -19,8 +19,9 @@ const NODES: usize = 3;
 /// HAProxy, which ends when this value is dropped.
 #[derive(Debug)]
 pub struct Balancer {
-    child: Child,
-    _dir: TempDir,
+    /// The last process takes new clients.
+    processes: Vec<Child>,
+    dir: TempDir,
 }
 
 impl Balancer {
@@ -30,13 +31,21 @@ impl Balancer {
             text.replace(&format!("127.0.0.1:{}", 6381 + node), &address_of(node))
         });
         let dir = TempDir::new("balancer");
-        let file = dir.path().join("haproxy.cfg");
-        std::fs::write(&file, text).expect("our own directory");
-        let child = Command::new("/usr/sbin/haproxy").arg("-f").arg(file).stderr(Stdio::null()).spawn();
-        Balancer {
-            child: child.expect("HAProxy is missing: run `make test-all`, which installs it"),
-            _dir: dir,
+        std::fs::write(dir.path().join("haproxy.cfg"), text).expect("our own directory");
+        let mut balancer = Balancer { processes: Vec::new(), dir };
+        balancer.reload();
+        balancer
+    }
+
+    /// Starts a process, which tells the earlier one to take no more clients.
+    pub fn reload(&mut self) {
+        let mut command = Command::new("/usr/sbin/haproxy");
+        command.arg("-f").arg(self.dir.path().join("haproxy.cfg")).stderr(Stdio::null());
+        if let Some(old) = self.processes.last() {
+            command.args(["-sf", &old.id().to_string()]);
         }
+        self.processes
+            .push(command.spawn().expect("HAProxy is missing: run `make test-all`, which installs it"));
     }
 
     fn connect(_: usize) -> Result<Client, String> {
@@ -46,8 +55,10 @@ impl Balancer {
 
 impl Drop for Balancer {
     fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        for process in &mut self.processes {
+            let _ = process.kill();
+            let _ = process.wait();
+        }
     }
 }
 
