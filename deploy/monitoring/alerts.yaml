@@ -26,6 +26,25 @@ groups:
           summary: "{{ $labels.instance }} sees slots that no node serves"
           description: Clients get CLUSTERDOWN. Start the nodes that are down, and wait for those that load. `ringslot status` tells what else is needed.
 
+      - alert: RingslotWritesStop
+        expr: ringslot_write_obstacle{job=~".*ringslot.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses or holds writes: {{ $labels.cause }}"
+          description: Run ringslot status, which tells what to do for each cause.
+
+      # A node that is almost full refuses only the larger writes. Far from maxmemory, OOM is the reply to one huge request.
+      - alert: RingslotWritesLackMemory
+        expr: |
+          increase(redis_errors_total{job=~".*ringslot.*", err="OOM"}[2m]) > 0
+          and on (job, instance) redis_memory_used_bytes / (redis_memory_max_bytes > 0) > 0.9
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} answers writes with OOM"
+          description: Raise maxmemory, delete keys, or add a shard. A volatile policy evicts only keys with a TTL.
+
       - alert: RingslotFailover
         expr: increase(ringslot_failovers_total{job=~".*ringslot.*"}[10m]) > 0
         labels: {severity: info}
@@ -147,14 +166,20 @@ groups:
           description: The kernel may kill the node. Set maxmemory to a lower percentage, raise the limit, or add a shard.
 
       - alert: RingslotTooManyClients
-        expr: |
-          redis_connected_clients{job=~".*ringslot.*"} / redis_max_clients > 0.9
-          or increase(redis_rejected_connections_total{job=~".*ringslot.*"}[5m]) > 0
+        expr: redis_connected_clients{job=~".*ringslot.*"} / redis_max_clients > 0.9
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses connections, or is about to"
+          summary: "{{ $labels.instance }} is near maxclients"
           description: Raise maxclients, or find the application that leaks connections with CLIENT LIST.
+
+      - alert: RingslotRefusesClients
+        expr: increase(redis_rejected_connections_total{job=~".*ringslot.*"}[2m]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses connections"
+          description: The node has reached maxclients, or protected mode refuses clients of other machines.
 
       - alert: RingslotCoreBusy
         expr: rate(ringslot_core_busy_seconds_total{job=~".*ringslot.*"}[5m]) > 0.9

@@ -6,6 +6,7 @@ import re
 import runpy
 import signal
 import subprocess
+import sys
 import threading
 from pathlib import Path
 from typing import Any
@@ -101,6 +102,21 @@ def cluster_client() -> Any:
     return runpy.run_path("client.py", {"password": Path("secrets/app.password").read_text().strip()})["cluster"]
 
 
+def mend_compaction_rule() -> None:
+    """Makes a rule between two slots that nobody writes to, and finds and repairs it as the page says."""
+    series, status = at_the_balancer(0).ts(), page("status --cluster 10.")
+    for key in ["load", "load:avg"]:
+        series.create(key)
+    series.createrule("load", "load:avg", "avg", 60000)
+    series.add("load", 1, 2)
+    assert "(1 series)" in operate(status)
+    (SETUP / "rules.py").write_text(example("growing", "python", "key_slot").text)
+    assert run(sys.executable, "rules.py", cwd=SETUP).split() == ["load", "load:avg"]
+    operate(page("TS.DELETERULE"))
+    assert "Compaction" not in operate(status)
+    series.add("load", 2, 4)
+
+
 def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
     run("bash", "-ec", block("production", "ringslot init"), cwd=WORK)
     for host in old:
@@ -111,6 +127,11 @@ def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
 
     writer = Writer(cluster_client(), Writer(at_the_balancer(0)).stop())
     assert "CROSSSLOT" in operate("redis-cli -c -h 10.0.0.1 -p 7000 $login mget a b")
+    mend_compaction_rule()
+    primaries = await_status([16384], 2)
+    replica = next(host.address for host in old if f"{host.address}:7000" not in primaries)
+    operate(page("cluster failover", replica=replica))
+    until("the replica takes over", lambda: await_status([16384], 2) != [f"{replica}:7000"])
     balancer.run(page("disable --now haproxy"))
     restart_in_turn(old, page("echo 'cluster-databases"))
     operate(page("openssl"))
@@ -120,6 +141,8 @@ def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
     (added,) = set(await_status([8192, 8192], 4)) & {f"{host.address}:7000" for host in new}
     writer.await_writes()
     assert_has_keys(cluster_client(), writer.count)
+    add = "redis-cli -c -h 10.0.0.1 -p 7000 $login ts.add load 60000 1"
+    assert operate(f"{add}; {add.replace('ts.add load 60000 1', 'ts.get {load}:avg')}").split() == ["60000", "0", "3"]
 
     assert operate(page("config set cluster-shards 1")).split() == ["OK"] * 12
     operate(page("ringslot drain", primary=added))

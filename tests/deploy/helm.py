@@ -35,5 +35,7 @@ def options(values: list[str]) -> list[str]:
 
 def render(values: list[str], chart: Path = CHART, kubernetes: str = "1.35.0") -> dict[tuple[str, str], Document]:
     """Returns the objects of the chart by their kinds and names."""
-    text = run(HELM, "template", RELEASE, chart, "--namespace", NAMESPACE, "--kube-version", kubernetes, *options(values))
+    text = run(
+        HELM, "template", RELEASE, chart, "--namespace", NAMESPACE, "--kube-version", kubernetes, *options(values)
+    )
     return {(one["kind"], one["metadata"]["name"]): one for one in read_yaml(text)}

@@ -31,6 +31,7 @@ VARIABLES = {"$job": "ringslot", "$instance": ".*", "$__rate_interval": "1m", "$
 # No node of this test has these at its end: they need TLS, sync commit, an adaptive policy, or a load or a failure at that moment.
 ABSENT = {
     "ringslot_stalled_job_seconds",
+    "ringslot_write_obstacle",
     "ringslot_tls_certificate_remaining_seconds",
     "ringslot_loading_progress_ratio",
     "ringslot_replication_link_down_seconds",
@@ -264,6 +265,10 @@ def test(program: Path) -> None:
 
     alone = {("RingslotShardWithoutReplica", port) for port in PORTS[1:3]}
     until("the alerts name the shards without a replica, and not the witness", lambda: alerts() ^ alone)
+    first.config_set("min-replicas-to-write", 2)
+    until("an alert tells of the refusals", lambda: alerts() ^ (alone | {("RingslotWritesStop", PORTS[0])}))
+    assert query('ALERTS{cause="NOREPLICAS", severity="critical"}')
+    run("promtool", "test", "rules", SOURCE / "tests/deploy/write_alerts.yaml")
     processes[0].kill()
     replica.execute_command("CLUSTER", "FAILOVER", "TAKEOVER")
     failed = {("RingslotDown", PORTS[0]), ("RingslotFailover", PORTS[3]), ("RingslotShardWithoutReplica", PORTS[3])}

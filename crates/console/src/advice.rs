@@ -10,7 +10,7 @@ mod refusals;
 pub(crate) use problems::Severity;
 
 use crate::directives::Directives;
-use crate::figures::{Core, Figures};
+use crate::figures::{Core, Figures, Signs};
 use crate::nodes::{Health, Link, Node, TOO_LATE};
 use problems::Problem;
 use refusals::Refusals;
@@ -34,6 +34,18 @@ pub struct Finding {
     #[serde(flatten)]
     pub(crate) problem: Problem,
     pub(crate) places: Vec<String>,
+}
+
+impl Finding {
+    /// Returns the finding for a node that has refused to list the nodes, if the reason shows that it refuses all its clients.
+    pub fn of_refusal(address: &str, why: &str) -> Option<Finding> {
+        Some(Finding { problem: refusals::of_reason(why)?, places: vec![format!("{address} ({why})")] })
+    }
+
+    /// Returns what to do.
+    pub fn advice(&self) -> &'static str {
+        self.problem.advice
+    }
 }
 
 /// Remembers since when each problem has lasted.
@@ -115,14 +127,17 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
     }
     for node in nodes {
         let mut add = |problem, remark| drop(seen.insert((problem, node.address.clone()), remark));
-        of_health(node, nodes, &mut add);
+        let takes_writes = takes_writes(is_cluster, node);
+        of_health(node, takes_writes, nodes, &mut add);
         of_standing(node, &mut add);
         of_replication(node, &mut add);
         of_sync_commit(node, nodes, &mut add);
         if let Some(figures) = &node.figures {
-            let takes_writes = takes_writes(is_cluster, node);
             if takes_writes {
                 of_writes(figures, &mut add);
+            }
+            if is_cluster {
+                of_cross_slot_rules(&figures.signs, takes_writes, &mut add);
             }
             // In a cluster, a primary that loads leaves slots unserved.
             if figures.signs.is_loading {
@@ -146,11 +161,11 @@ fn takes_writes(is_cluster: bool, node: &Node) -> bool {
     if is_cluster {
         !node.slots.is_empty()
     } else {
-        node.link.is_none()
+        node.link.is_none() && node.primary.is_none()
     }
 }
 
-fn of_health(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<String>)) {
+fn of_health(node: &Node, takes_writes: bool, nodes: &[Node], add: &mut impl FnMut(Problem, Option<String>)) {
     let can_take_over = |other: &Node| {
         other.primary.as_ref() == Some(&node.id)
             && other.health == Health::Online
@@ -166,8 +181,13 @@ fn of_health(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Option<S
         Health::Suspected => add(problems::SUSPECTED, None),
         Health::Online => {
             if let Some(why) = &node.silence {
-                let hangs = !node.slots.is_empty() && why.starts_with(TOO_LATE);
-                add(if hangs { problems::HANGS } else { problems::SILENT }, Some(why.clone()));
+                let problem = match refusals::of_reason(why) {
+                    Some(problem) if takes_writes => problem,
+                    Some(problem) => Problem { severity: Severity::Warning, ..problem },
+                    None if takes_writes && why.starts_with(TOO_LATE) => problems::HANGS,
+                    None => problems::SILENT,
+                };
+                add(problem, Some(why.clone()));
             }
             if !node.slots.is_empty() && !has_replica() {
                 add(problems::NO_REPLICA, None);
@@ -211,6 +231,7 @@ fn of_sync_commit(node: &Node, nodes: &[Node], add: &mut impl FnMut(Problem, Opt
     }
     let Some(sync) = &node.sync_commit else { return };
     match &sync.waits_for {
+        _ if sync.leads && sync.lacks_replicas => add(problems::LACKS_SYNC_REPLICAS, None),
         reason if node.is_stopped_by_sync_commit() => add(problems::SYNC_STOPS_SHARD, reason.clone()),
         Some(reason) => add(problems::SYNC_WAITS, Some(reason.clone())),
         None if sync.leads && sync.members.len() == 1 => add(problems::SINGLE_COPY, None),
@@ -226,7 +247,23 @@ fn of_writes(figures: &Figures, add: &mut impl FnMut(Problem, Option<String>)) {
         add(problems::PAUSED, Some(format!("{} s left", left_ms.div_ceil(1000))));
     }
     if let Some(reason) = &figures.signs.held_by {
-        add(problems::WRITES_HELD, Some(reason.clone()));
+        add(
+            if reason == "sync_commit" { problems::REPLIES_HELD } else { problems::WRITES_HELD },
+            Some(reason.clone()),
+        );
+    }
+    if figures.signs.health == "busy" {
+        add(problems::BUSY_SCRIPT, None);
+    }
+}
+
+/// A replica whose plain port is gone warns, too: the primary is the last to lose that port.
+fn of_cross_slot_rules(signs: &Signs, takes_writes: bool, add: &mut impl FnMut(Problem, Option<String>)) {
+    let remark = Some(format!("{} series", signs.cross_slot_series));
+    match signs.cross_slot_series {
+        1.. if !signs.cross_slot_rules_work => add(problems::BROKEN_RULES, remark),
+        1.. if takes_writes => add(problems::CROSS_SLOT_RULES, remark),
+        _ => {}
     }
 }
 
@@ -254,11 +291,15 @@ fn of_resources(figures: &Figures, takes_writes: bool, add: &mut impl FnMut(Prob
     if takes_writes && signs.is_out_of_memory && (maxmemory == 0 || !is_full) {
         add(problems::OUT_OF_MEMORY, None);
     }
+    let refuses_clients = signs.is_plain_port_full || takes_writes && figures.clients >= signs.maxclients;
     let limits = [
         (if is_full { problems::FULL } else { problems::NEAR_MAXMEMORY }, figures.memory, maxmemory),
         (problems::NEAR_MACHINE, signs.resident_memory, signs.system_memory),
-        (problems::NEAR_MAXCLIENTS, figures.clients, signs.maxclients),
+        (problems::NEAR_MAXCLIENTS, figures.clients, if refuses_clients { 0 } else { signs.maxclients }),
     ];
+    if refuses_clients && signs.maxclients > 0 {
+        add(problems::AT_MAXCLIENTS, signs.is_plain_port_full.then(|| "at its plain port".into()));
+    }
     for (problem, used, limit) in limits {
         let percent = used.saturating_mul(100).checked_div(limit);
         if let Some(percent) = percent.filter(|percent| *percent >= HIGH.into()) {
@@ -424,7 +465,16 @@ mod tests {
                 NEAR_MACHINE,
                 "h:1 (90 %)",
             ),
-            ("connected_clients:10 maxclients:10", NEAR_MAXCLIENTS, "h:1 (100 %)"),
+            ("connected_clients:9 maxclients:10", NEAR_MAXCLIENTS, "h:1 (90 %)"),
+            ("connected_clients:10 maxclients:10", AT_MAXCLIENTS, "h:1"),
+            ("connected_clients:7 maxclients:10 plain_port_full:1", AT_MAXCLIENTS, "h:1 (at its plain port)"),
+            ("write_obstacle:OOM", OUT_OF_MEMORY, "h:1"),
+            ("write_obstacle:MISCONF", REFUSES_WRITES, "h:1 (MISCONF)"),
+            ("write_obstacle:log_backlog", WRITES_HELD, "h:1 (log_backlog)"),
+            ("write_obstacle:sync_commit", REPLIES_HELD, "h:1 (sync_commit)"),
+            ("health:busy", BUSY_SCRIPT, "h:1"),
+            ("cross_slot_series:2 cross_slot_rules_work:1", CROSS_SLOT_RULES, "h:1 (2 series)"),
+            ("cross_slot_series:2 cross_slot_rules_work:0", BROKEN_RULES, "h:1 (2 series)"),
             ("core0:busy_perc=9,cpu_perc=9 core1:busy_perc=99,cpu_perc=99", HOT_CORE, "h:1 (core 1)"),
             ("core0:busy_perc=95,cpu_perc=95", ALL_CORES, "h:1"),
             ("active_cores:1 core0:busy_perc=95,cpu_perc=95 core1:busy_perc=0", ACTIVE_CORES, "h:1"),
@@ -446,6 +496,21 @@ mod tests {
         assert_eq!(lasting(&shard("", "master_link_status:down")), [finding(LINK_DOWN, &["h:2"])]);
         let stopped = [finding(STREAM_STOPPED, &["h:2"]), finding(NO_REPLICA, &["h:1"])];
         assert_eq!(lasting(&shard("", "stream_stopped:1")), stopped);
+    }
+
+    #[test]
+    fn an_error_that_all_clients_get_is_critical_on_a_primary() {
+        for (why, problem) in [
+            ("BUSY Redis is busy running a script.", BUSY_SCRIPT),
+            ("h:1 answers AUTH with: ERR max number of clients", AT_MAXCLIENTS),
+        ] {
+            let mut nodes = shard("", "");
+            nodes.iter_mut().for_each(|node| node.silence = Some(why.into()));
+            let found: Vec<Problem> = lasting(&nodes).iter().map(|it| it.problem).collect();
+            assert_eq!(found, [problem, Problem { severity: Severity::Warning, ..problem }]);
+            assert_eq!(Finding::of_refusal("h:1", why).map(|it| it.problem), Some(problem));
+        }
+        assert_eq!(Finding::of_refusal("h:1", "NOPERM this user may not run INFO"), None);
     }
 
     #[test]
@@ -498,7 +563,7 @@ mod tests {
             ("enabled:1 leads:1 member0:node=a member1:node=b", None),
             ("enabled:1 leads:1 member0:node=a", Some(finding(SINGLE_COPY, &["h:1"]))),
             ("enabled:1 leads:0 waits_for:voters", Some(finding(SYNC_STOPS_SHARD, &["h:1 (voters)"]))),
-            ("enabled:1 leads:1 lacks_replicas:1", Some(finding(SYNC_STOPS_SHARD, &["h:1"]))),
+            ("enabled:1 leads:1 lacks_replicas:1", Some(finding(LACKS_SYNC_REPLICAS, &["h:1"]))),
             ("enabled:0 leads:0 waits_for:consent", Some(finding(SYNC_WAITS, &["h:1 (consent)"]))),
         ];
         for (fields, expected) in cases {

@@ -106,6 +106,14 @@ pub struct Signs {
     pub is_out_of_memory: bool,
     /// How many errors the node has sent for each of [`REFUSALS`].
     pub refusals: [u64; REFUSALS.len()],
+    /// The code of the error that a write would get. Other servers do not tell.
+    pub refuses_with: Option<String>,
+    /// Whether the plain port refuses new clients.
+    pub is_plain_port_full: bool,
+    /// How many series have a compaction rule into another slot.
+    pub cross_slot_series: u64,
+    /// Whether any client can add samples to these.
+    pub cross_slot_rules_work: bool,
     /// What else than CLIENT PAUSE holds writes up.
     pub held_by: Option<String>,
     /// The good replicas and the needed ones, if `min-replicas-to-write` is in force.
@@ -150,6 +158,7 @@ impl Figures {
         let count_keys =
             |column| info.numbered("db").map(|db| db.number(column)).fold(0, u64::saturating_add);
         let errors = |code| info.named("errorstat_").find(|(name, _)| *name == code);
+        let obstacle = info.text("write_obstacle");
         Figures {
             product,
             version: printable(info.text(version).as_bytes()),
@@ -192,7 +201,11 @@ impl Figures {
                     policy if policy.starts_with("allkeys-") => count_keys("keys") == 0,
                     policy => policy == "noeviction",
                 },
-                is_out_of_memory: info.text("out_of_memory") == "1",
+                is_out_of_memory: info.text("out_of_memory") == "1" || obstacle == "OOM",
+                refuses_with: is_error_code(obstacle).then(|| printable(obstacle.as_bytes())),
+                is_plain_port_full: info.text("plain_port_full") == "1",
+                cross_slot_series: info.number("cross_slot_series"),
+                cross_slot_rules_work: info.text("cross_slot_rules_work") == "1",
                 refusals: REFUSALS.map(|code| errors(code).map_or(0, |(_, line)| line.number("count"))),
                 held_by: held_by(info).map(|reason| printable(reason.as_bytes())),
                 // Other servers do not tell how many they need.
@@ -223,5 +236,11 @@ fn held_by<'a>(info: &Info<'a>) -> Option<&'a str> {
         |name, usual: &[&str]| Some(info.text(name)).filter(|it| !it.is_empty() && !usual.contains(it));
     other_than("paused_reason", &["none", "client_pause"])
         .or(other_than("master_failover_state", &["no-failover"]))
-        .or(Some(info.text("health")).filter(|health| matches!(*health, "busy" | "bus_stalled")))
+        .or(Some(info.text("health")).filter(|&health| health == "bus_stalled"))
+        .or(other_than("write_obstacle", &["none", "client_pause"]).filter(|it| !is_error_code(it)))
+}
+
+/// Returns whether `write_obstacle` names an error, and not a wait.
+fn is_error_code(obstacle: &str) -> bool {
+    obstacle.starts_with(|first: char| first.is_ascii_uppercase())
 }

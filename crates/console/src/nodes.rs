@@ -25,7 +25,7 @@ const MOST_ASKED: usize = 300;
 const CLUSTER_NODES: Command = &["CLUSTER", "NODES"];
 const CLUSTER_INFO: Command = &["CLUSTER", "INFO"];
 const CLUSTER_SHARDS: Command = &["CLUSTER", "SHARDS"];
-const INFO: Command = &["INFO", "default", "cores", "waits"];
+const INFO: Command = &["INFO", "default", "cores", "waits", "sharding"];
 
 /// A node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -164,6 +164,11 @@ pub(crate) enum Link {
 
 /// How the reason begins if a node has let the time for its answer pass.
 pub const TOO_LATE: &str = "it has not answered";
+
+/// The reason if a node answers a malformed command at once, and has let the time for others pass.
+pub const HOLDS_COMMANDS: &str = "it runs, and lets its commands wait";
+/// How the error begins with which a node refuses a connection at `maxclients`.
+pub const TOO_MANY_CLIENTS: &str = "ERR max number of clients";
 
 /// The command by which a client finds out whether a node is in a cluster.
 pub const MODE_QUESTION: Command = &["INFO"];

@@ -82,6 +82,11 @@ pub trait Value: Any + Send + Sync {
         &[]
     }
 
+    /// Returns whether a change of the value may change another key, of which `is_meant` holds.
+    fn links_to(&self, _is_meant: &dyn Fn(&[u8]) -> bool) -> bool {
+        false
+    }
+
     /// Returns the field with this index, or `None` behind the last.
     fn field(&self, index: usize) -> Option<Field<'_>>;
 

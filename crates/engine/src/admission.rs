@@ -30,9 +30,9 @@ use commands::error::Way;
 use commands::rights::permit;
 use commands::statistics::WaitReason;
 use commands::table::{Categories, Flags};
-use commands::{Command, CommandError, Row, Run, Session};
+use commands::{Command, CommandError, Row, Run, Session, Table};
 use gates::Gate;
-use resp::Args;
+use resp::{Args, OwnedBatch};
 use slot::Slot;
 
 /// A command that asks for admission.
@@ -124,6 +124,20 @@ impl Engine {
             return Ok(());
         }
         self.meet_gates(session, request)
+    }
+
+    /// Returns what the gates of this core do to a small write for one of its slots.
+    pub fn admit_any_write(&self) -> Result<(), Shut> {
+        if self.gates == Gates::OPEN {
+            return Ok(());
+        }
+        let (command, session) =
+            (OwnedBatch::of(&["SET", "k", "v"]), Session::new(0, "".into(), "".into(), true));
+        let args = command.args(0);
+        let row = Table::standard().find(args).expect("the table has SET");
+        let request = Request::of_client(row, args, None, KeysAre::NotSought);
+        let mut gates = request.gates(&session).iter().filter(|&&gate| gate != Gate::Slots);
+        gates.try_for_each(|&gate| self.meet(gate, &session, &request, request.row.flags))
     }
 
     #[inline(never)]

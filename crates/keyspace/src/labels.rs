@@ -2,6 +2,8 @@
 //!
 //! Each slot of a database has its own index, which travels with its table. The index has only hashes, so the reader checks the labels
 //! of what it finds. A value counts the memory of its entries as its own.
+//!
+//! The index also lists the values that link to a key of another slot, as a compaction rule may. These stand in the way of sharding.
 
 mod walk;
 
@@ -44,11 +46,13 @@ pub(crate) struct SlotLabels {
     /// Has the bits of all terms, so that a query passes most slots without a look at their entries.
     summary: [u64; 4],
     entries: BTreeSet<Labelled>,
+    /// The hashes of the keys that link to another slot.
+    crossing: BTreeSet<u64>,
 }
 
 impl SlotLabels {
     pub fn len(&self) -> usize {
-        self.entries.len()
+        self.entries.len() + self.crossing.len()
     }
 
     fn summarize(&mut self, term: Term) {
@@ -71,7 +75,7 @@ impl Labels {
     /// Takes out the index of a slot, if it has entries.
     pub fn take(&mut self, slot: Slot) -> Option<SlotLabels> {
         let labels = &mut self.0[slot.index() / GROUP].as_mut()?[slot.index() % GROUP];
-        (!labels.entries.is_empty()).then(|| std::mem::take(labels))
+        (labels.len() > 0).then(|| std::mem::take(labels))
     }
 
     pub fn of_mut(&mut self, slot: Slot) -> &mut SlotLabels {
@@ -95,7 +99,40 @@ fn labels_of(entry: Entry<'_>) -> &[Label] {
     }
 }
 
+fn links_to_other_slot(entry: Entry<'_>, slot: Slot) -> bool {
+    match entry.value() {
+        ValueRef::Extension(ExtensionRef::Large(boxed)) => boxed.links_to(&|key| slot::slot_of(key) != slot),
+        _ => false,
+    }
+}
+
 impl Keyspace {
+    /// Returns how many values of this core, in all databases, link to a key of another slot. Slots that are lent do not count.
+    pub fn count_cross_slot_links(&self) -> u64 {
+        let groups = self.databases.iter().flatten().flat_map(|database| database.labels.0.iter().flatten());
+        groups.flat_map(|group| group.iter()).map(|labels| labels.crossing.len() as u64).sum()
+    }
+
+    /// Notes that the links of a stored value have changed.
+    pub fn index_links(&mut self, db: u16, at: Place, key: &[u8]) {
+        let crosses = self.find(db, at, key).is_some_and(|entry| links_to_other_slot(entry, at.slot));
+        self.set_crossing(db, at, crosses);
+    }
+
+    fn set_crossing(&mut self, db: u16, at: Place, crosses: bool) {
+        let labels = &mut self.database(db).labels;
+        if crosses {
+            labels.of_mut(at.slot).crossing.insert(at.hash);
+        } else if labels.of(at.slot).is_some_and(|index| index.crossing.contains(&at.hash)) {
+            let crossing = &mut labels.of_mut(at.slot).crossing;
+            crossing.remove(&at.hash);
+            if crossing.is_empty() {
+                // An empty tree keeps its root.
+                *crossing = BTreeSet::new();
+            }
+        }
+    }
+
     /// Returns the term of a label.
     pub fn term(&self, name: &[u8], value: &[u8]) -> Term {
         Term::of(self.setup().hash_seed, name, value)
@@ -117,6 +154,7 @@ impl Keyspace {
 
     #[inline(never)]
     fn index_labels_of_extension(&mut self, db: u16, at: Place, record: Record, is_stored: bool) {
+        self.set_crossing(db, at, is_stored && links_to_other_slot(record.entry(), at.slot));
         let (seed, labels) = (self.setup().hash_seed, labels_of(record.entry()));
         if labels.is_empty() {
             return;
@@ -131,7 +169,8 @@ impl Keyspace {
             }
         }
         if !is_stored && index.entries.len() <= FEW {
-            let SlotLabels { entries, .. } = std::mem::take(index);
+            let entries = std::mem::take(&mut index.entries);
+            index.summary = [0; 4];
             entries.iter().for_each(|&(term, _)| index.summarize(term));
             // An empty tree keeps its root.
             index.entries = if entries.is_empty() { BTreeSet::new() } else { entries };

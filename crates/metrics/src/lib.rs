@@ -48,6 +48,8 @@ pub struct Scrape<'a> {
     pub report: Option<&'a Report>,
     /// Whether the node is ready for clients.
     pub is_ready: bool,
+    /// Whether a script makes the node answer BUSY. If that script has all keys, there is no report.
+    pub is_busy: bool,
     /// Whether the node is a witness, which otherwise looks like a primary without a replica.
     pub is_witness: bool,
     /// The reply to CLUSTER INFO, or nothing.
@@ -70,6 +72,7 @@ impl Scrape<'_> {
         text.family("ringslot_witness", Kind::Gauge, "Whether the node is a witness.")
             .add(&[], flag(self.is_witness));
         cluster(&mut text, self.cluster_info);
+        self.write_obstacle(&mut text);
         let Some(report) = self.report else { return text.0 };
         identity(&mut text, report);
         stalls(&mut text, report);
@@ -96,6 +99,20 @@ impl Scrape<'_> {
             histograms(&mut text, report, &commands);
         }
         text.0
+    }
+
+    fn write_obstacle(&self, text: &mut Text) {
+        let (busy, none) = (Value::from("BUSY"), Value::from("none"));
+        let cause = match self.report {
+            Some(report) => report.get("write_obstacle").filter(|&cause| *cause != none),
+            None => self.is_busy.then_some(&busy),
+        };
+        text.family(
+            "ringslot_write_obstacle",
+            Kind::Gauge,
+            "1 while writes are refused or held, with the cause.",
+        )
+        .add(&labels([("cause", cause)]), cause.map(|_| 1.0));
     }
 }
 

@@ -120,6 +120,10 @@ impl Value for Series {
         &self.labels
     }
 
+    fn links_to(&self, is_meant: &dyn Fn(&[u8]) -> bool) -> bool {
+        self.rules().iter().any(|rule| is_meant(&rule.destination))
+    }
+
     fn field(&self, index: usize) -> Option<Field<'_>> {
         use Field::{Bytes, Double, Integer};
         let (options, last) = (self.options, self.last().unwrap_or_default());

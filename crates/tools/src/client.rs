@@ -76,6 +76,11 @@ impl Login {
         Login { user, password, transport, names: Names::default() }
     }
 
+    /// Returns the same way to the nodes, without a user and a password.
+    pub fn anonymous(&self) -> Login {
+        Login { user: None, password: None, ..self.clone() }
+    }
+
     /// Returns what is known of the names of the nodes.
     pub fn names(&self) -> &Names {
         &self.names

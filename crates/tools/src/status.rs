@@ -8,11 +8,12 @@
 
 use crate::client::{Access, Address, Client, Login};
 use crate::terminal::printable_text;
-use console::advice::Adviser;
+use console::advice::{Adviser, Finding};
 use console::directives::{self, Directives};
 use console::nodes::{self, Node, Way};
 use console::summary::{Condition, Summary};
 use console::{call, Answer, Call};
+use resp::Response;
 use std::error::Error;
 use std::io::{self, Write};
 use std::process::ExitCode;
@@ -22,6 +23,8 @@ use std::time::{Duration, Instant};
 
 /// How long the nodes may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// How long a node that runs may take to refuse a malformed command.
+const REFUSAL_WITHIN: Duration = Duration::from_secs(2);
 /// The time between two looks.
 const PAUSE: Duration = Duration::from_secs(1);
 /// The exit code if the state cannot be found out. All codes are those of Nagios plugins.
@@ -80,7 +83,10 @@ fn watch(options: &Options) -> Result<Summary, Box<dyn Error>> {
     let mut adviser = if options.no_wait { Adviser::without_patience() } else { Adviser::default() };
     let mut first_look = None;
     loop {
-        let Look { is_cluster, nodes, directives } = look_through_any(&mut seeds, &login)?;
+        let Look { is_cluster, nodes, directives } = match look_through_any(&mut seeds, &login) {
+            Ok(look) => look,
+            Err(failures) => return judge_failures(&failures, &login),
+        };
         let now = Instant::now();
         let now_ms = now.duration_since(*first_look.get_or_insert(now)).as_millis() as u64;
         let findings = adviser.handle_nodes(now_ms, is_cluster, &nodes, &directives);
@@ -91,17 +97,39 @@ fn watch(options: &Options) -> Result<Summary, Box<dyn Error>> {
     }
 }
 
-/// Looks through the first seed that answers. Those that do not answer go to the end of the list.
-fn look_through_any(seeds: &mut [Address], login: &Login) -> Result<Look, String> {
+/// Looks through the first seed that answers. Those that do not answer go to the end of the list. Fails with the reason of each.
+fn look_through_any(seeds: &mut [Address], login: &Login) -> Result<Look, Vec<(Address, String)>> {
     let mut failures = Vec::new();
     for _ in 0..seeds.len() {
         match look(&seeds[0], login) {
             Ok(look) => return Ok(look),
-            Err(why) => failures.push(format!("{} tells no state: {why}", seeds[0])),
+            Err(why) => failures.push((seeds[0].clone(), why)),
         }
         seeds.rotate_left(1);
     }
-    Err(failures.join("\n"))
+    Err(failures)
+}
+
+/// Sums up the seeds that refuse or hold all their clients. Fails if there is none, so that nothing is known.
+fn judge_failures(failures: &[(Address, String)], login: &Login) -> Result<Summary, Box<dyn Error>> {
+    // A malformed command is refused even during CLIENT PAUSE, but not by a frozen process.
+    let probe = |(seed, why): &(Address, String)| {
+        let (seed, login) = (seed.clone(), login.anonymous());
+        let exchange = move || Ok(vec![Client::connect(&seed, &login)?.try_call(&["GET"])?]);
+        why.starts_with(nodes::TOO_LATE).then(|| Asking::spawn(REFUSAL_WITHIN, exchange))
+    };
+    let probes: Vec<Option<Asking>> = failures.iter().map(probe).collect();
+    let judge = |((seed, why), probe): (&(Address, String), Option<Asking>)| {
+        let runs = probe.is_some_and(|probe| probe.answer().is_ok());
+        Finding::of_refusal(&seed.to_string(), if runs { nodes::HOLDS_COMMANDS } else { why })
+    };
+    let findings: Vec<Finding> = failures.iter().zip(probes).filter_map(judge).collect();
+    if findings.is_empty() {
+        let lines: Vec<String> =
+            failures.iter().map(|(seed, why)| format!("{seed} tells no state: {why}")).collect();
+        return Err(lines.join("\n").into());
+    }
+    Ok(Summary::of(false, &[], findings, Directives::default()))
 }
 
 fn look(seed: &Address, login: &Login) -> Result<Look, String> {
@@ -149,23 +177,33 @@ fn look(seed: &Address, login: &Login) -> Result<Look, String> {
 struct Asking {
     answer: mpsc::Receiver<Answer>,
     began: Instant,
+    within: Duration,
 }
 
 impl Asking {
     fn begin(address: Address, login: &Login, commands: Vec<Call>) -> Asking {
-        let ((sender, answer), login) = (mpsc::channel(), login.clone());
-        let exchange = move || -> Result<Vec<_>, Box<dyn Error>> {
+        let login = login.clone();
+        Asking::spawn(ANSWER_WITHIN, move || {
             let mut client = Client::connect(&address, &login)?;
             // The port of a core lists cores in place of nodes, until the client names itself.
-            client.try_call(&["CLIENT", "SETINFO", "LIB-NAME", "ringslot"])?;
-            commands.iter().map(|command| client.try_call(command)).collect()
-        };
+            match client.try_call(&["CLIENT", "SETINFO", "LIB-NAME", "ringslot"])? {
+                Response::Error(error) if error.starts_with(nodes::TOO_MANY_CLIENTS) => Err(error.into()),
+                _ => commands.iter().map(|command| client.try_call(command)).collect(),
+            }
+        })
+    }
+
+    fn spawn(
+        within: Duration,
+        exchange: impl FnOnce() -> Result<Vec<Response>, Box<dyn Error>> + Send + 'static,
+    ) -> Asking {
+        let (sender, answer) = mpsc::channel();
         thread::spawn(move || sender.send(exchange().map_err(|error| error.to_string())));
-        Asking { answer, began: Instant::now() }
+        Asking { answer, began: Instant::now(), within }
     }
 
     fn answer(self) -> Answer {
-        let answer = self.answer.recv_timeout(ANSWER_WITHIN.saturating_sub(self.began.elapsed()));
-        answer.unwrap_or_else(|_| Err(format!("{} within {} s", nodes::TOO_LATE, ANSWER_WITHIN.as_secs())))
+        let answer = self.answer.recv_timeout(self.within.saturating_sub(self.began.elapsed()));
+        answer.unwrap_or_else(|_| Err(format!("{} within {} s", nodes::TOO_LATE, self.within.as_secs())))
     }
 }

@@ -65,6 +65,45 @@ fn each_node_looks_like_a_standalone_primary() {
 }
 
 #[test]
+fn the_cluster_port_refuses_what_would_fail_with_several_shards() {
+    let shard = Shard::start(&Setup::subject(2), 1);
+    let (mut plain, mut on_trial) = (shard.client(0), shard.servers[0].client());
+    let mut exempt = shard.servers[0].client();
+    say(&mut exempt, "CLIENT CAPA cross-slot").ok();
+    for line in [
+        "TS.CREATE load LABELS a b",
+        "TS.CREATE load:avg",
+        "TS.CREATERULE load load:avg AGGREGATION avg 10",
+        "FT.CREATE index PREFIX 1 doc: SCHEMA title TEXT",
+    ] {
+        say(&mut plain, line).ok();
+    }
+    say(&mut plain, "TS.ADD load 1 1");
+    for (lines, refusal) in [
+        ("TS.INCRBY load 1 TIMESTAMP NEXT", "same hash tag"),
+        ("EVAL return(redis.call('TS.INCRBY',KEYS[1],1,'TIMESTAMP',ARGV[1])) 1 load NEXT", "same hash tag"),
+        ("EVAL return(redis.call('INCR','b')) 1 a", "the script's KEYS"),
+        ("EVAL return(redis.call('INCR','b')) 0", "the script's KEYS"),
+        ("EVAL return(redis.call('TS.QUERYINDEX','a=b')) 0", "a query in"),
+        ("MULTI;FT.SEARCH index *;EXEC", "a query in"),
+        ("WATCH a;MULTI;INCR b;EXEC", "CROSSSLOT"),
+    ] {
+        for (client, is_refused) in [(&mut on_trial, true), (&mut plain, false), (&mut exempt, false)] {
+            let next = say(&mut shard.client(0), "TS.GET load").items()[0].integer() + 10;
+            let lines = lines.replace("NEXT", &next.to_string());
+            let replies: String = lines.split(';').map(|line| raw_reply(client, line)).collect();
+            let has_error = replies.lines().any(|line| line.starts_with('-'));
+            assert_eq!(
+                (has_error, replies.contains(refusal)),
+                (is_refused, is_refused),
+                "{lines}: {replies}"
+            );
+        }
+    }
+    assert_eq!(say(&mut on_trial, "EVAL return(redis.call('INCR','{a}:unnamed')) 1 a").integer(), 1);
+}
+
+#[test]
 fn a_replica_that_gets_a_plain_port_before_its_primary_stays_ready() {
     let setup = Setup::subject(1).cluster().with("repl-diskless-sync-delay", "0");
     let (primary, replica) =
@@ -448,21 +487,44 @@ fn short_connections_use_up_no_ports() {
     });
 }
 
+/// Returns a client that the load balancer has sent to this node.
+fn balanced_to(shard: &Shard, node: usize) -> Client {
+    wait::until_ok("a client comes to the node", AGREE, || {
+        let mut client = Client::connect(&Address::Port(6379)).map_err(|error| error.to_string())?;
+        let info = client.try_call(&["CLIENT", "INFO"]).map_err(|error| error.to_string())?.text();
+        info.contains(&format!("laddr=127.0.0.1:{} ", shard.ports[node])).then_some(client).ok_or(info)
+    })
+}
+
+#[test]
+#[ignore = "needs namespaces and HAProxy: make test-all"]
+fn a_reload_of_haproxy_leaves_no_client_without_health_checks() {
+    in_own_network(|| {
+        let shard = three();
+        let mut balancer = Balancer::start(|node| format!("127.0.0.1:{}", shard.ports[node]));
+        let [mut worker, mut subscriber] = [1, 2].map(|node| balanced_to(&shard, node));
+        worker.send(&["BRPOP", "jobs", "0"]).expect("sent");
+        say(&mut subscriber, "SUBSCRIBE news");
+        await_count(&shard.servers[0], "blocked_clients", 1);
+        balancer.reload();
+        process::freeze(shard.servers[2].pid());
+        for client in [&mut worker, &mut subscriber] {
+            assert_eq!(client.read_to_close().expect("it is closed"), b"");
+        }
+        // The closed worker takes no job.
+        await_count(&shard.servers[0], "blocked_clients", 0);
+        let mut client = balanced_to(&shard, 1);
+        assert_eq!(["LPUSH jobs a", "LLEN jobs"].map(|line| say(&mut client, line).integer()), [1, 1]);
+    });
+}
+
 #[test]
 #[ignore = "needs namespaces and HAProxy: make test-all"]
 fn haproxy_closes_the_clients_of_a_frozen_node_and_none_of_a_full_one() {
     in_own_network(|| {
         let shard = three();
         let _balancer = Balancer::start(|node| format!("127.0.0.1:{}", shard.ports[node]));
-        let [mut first, mut second, mut third] = [0, 1, 2].map(|node| {
-            wait::until_ok("a client comes to the node", AGREE, || {
-                let mut client = Client::connect(&Address::Port(6379)).map_err(|error| error.to_string())?;
-                let info = say(&mut client, "CLIENT INFO").text();
-                info.contains(&format!("laddr=127.0.0.1:{} ", shard.ports[node]))
-                    .then_some(client)
-                    .ok_or(info)
-            })
-        });
+        let [mut first, mut second, mut third] = [0, 1, 2].map(|node| balanced_to(&shard, node));
         say(&mut first, "CONFIG SET maxclients 1").ok();
         process::freeze(shard.servers[2].pid());
         assert_eq!(third.read_to_close().expect("it is closed"), b"");

@@ -244,6 +244,35 @@ fn a_rule_shows_no_series_to_a_user_that_may_only_write_it() {
 }
 
 #[test]
+fn info_counts_the_series_with_a_rule_into_another_slot() {
+    let server = Setup::subject(2).with("enable-debug-command", "yes").start();
+    let mut client = server.client();
+    for key in ["a", "{a}:sum", "b", "c", "d", "e"] {
+        call(&mut client, &format!("TS.CREATE {key}")).ok();
+    }
+    for (line, count) in [
+        ("TS.CREATERULE a {a}:sum AGGREGATION sum 10", 0),
+        ("TS.CREATERULE a b AGGREGATION sum 10", 1),
+        ("TS.CREATERULE a c AGGREGATION sum 10", 1),
+        ("TS.CREATERULE d e AGGREGATION sum 10", 2),
+        ("TS.ALTER a LABELS some label", 2),
+        ("TS.ALTER a LABELS other label", 2),
+        ("COPY a copy", 2),
+        ("DEBUG RELOAD", 2),
+        ("TS.DELETERULE a b", 2),
+        ("TS.DELETERULE a c", 1),
+        ("SET d text", 0),
+        ("TS.CREATERULE a b AGGREGATION sum 10", 1),
+        ("SWAPDB 0 1", 1),
+        ("FLUSHALL", 0),
+    ] {
+        assert!(!call(&mut client, line).is_error(), "{line}");
+        let info = call(&mut client, "INFO sharding").text();
+        assert!(info.contains(&format!("cross_slot_series:{count}\r\n")), "{line}: {info}");
+    }
+}
+
+#[test]
 fn a_destination_that_moves_to_another_shard_has_all_buckets() {
     let [first, second] =
         [(); 2].map(|()| Setup::subject(2).cluster().with("cluster-allow-cross-slot", "yes").start());

@@ -1,7 +1,7 @@
 //! `ringslot status`. The crate `console` has the tests of the judgement.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::AGREE;
+use ringslot_tests::nodes::{self, AGREE};
 use ringslot_tests::one_address::Shard;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{self, count};
@@ -9,6 +9,8 @@ use ringslot_tests::server::{free_port, Setup};
 use ringslot_tests::tools::{self, Answer};
 use ringslot_tests::{process, wait, with_peers};
 use serde_json::{json, Value};
+
+use crate::access::acl::say;
 
 fn status(ports: &[u16], options: &[&str]) -> Answer {
     let seeds: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
@@ -80,6 +82,95 @@ fn a_primary_that_takes_no_writes_is_critical() {
             await_status(&[server.port()], code, part);
         }
     }
+}
+
+#[test]
+fn a_script_or_function_that_does_not_end_is_named_with_the_price_of_a_stop() {
+    let library = "#!lua name=l\nredis.register_function('spin', function() while true do end end)";
+    let setup = Setup::subject(2).with("busy-reply-threshold", "10");
+    let (alone, shard) = (setup.clone().start(), Shard::start(&setup, 2));
+    let ports = [0, 1].map(|node| shard.servers[node].port());
+    for (server, seeds) in [(&alone, &[alone.port()][..]), (&shard.servers[0], &ports[..])] {
+        let (mut operator, mut caller) = (server.client(), server.client());
+        assert_eq!(operator.call(&["FUNCTION", "LOAD", library]).text(), "l");
+        for (call, kind) in [(["EVAL", "while true do end"], "SCRIPT"), (["FCALL", "spin"], "FUNCTION")] {
+            caller.send(&[call[0], call[1], "1", "key"]).expect("sent");
+            let found = await_status(seeds, 2, &format!("only call {kind} KILL"));
+            assert!(found["problems"][0]["advice"].to_string().contains("loses all writes"), "{found}");
+            operator.call(&[kind, "KILL"]).ok();
+            assert!(caller.try_read().expect("a reply").is_error());
+            await_status(seeds, 0, "ok");
+        }
+    }
+}
+
+#[test]
+fn a_primary_that_refuses_new_clients_is_critical() {
+    let shard = Shard::start(&Setup::subject(1), 2);
+    let (mut operator, ports) = (shard.servers[0].client(), [0, 1].map(|node| shard.servers[node].port()));
+    operator.call(&["CONFIG", "SET", "maxclients", "32"]).ok();
+    let mut clients: Vec<Client> = (0..32).map(|_| shard.client(0)).collect();
+    let is_refused = |client: &mut Client| client.try_call(&["PING"]).map_or(true, |reply| reply.is_error());
+    assert!(clients.iter_mut().any(is_refused));
+    await_status(&ports, 2, "at its plain port");
+    operator.call(&["CONFIG", "SET", "maxclients", "1"]).ok();
+    for seeds in [&ports[..], &ports[..1]] {
+        await_status(seeds, 2, "ERR max number of clients");
+    }
+}
+
+#[test]
+fn a_node_that_holds_all_commands_is_critical() {
+    let server = Setup::subject(1).start();
+    server.client().call(&["CLIENT", "PAUSE", "600000", "ALL"]).ok();
+    await_status(&[server.port()], 2, "CLIENT PAUSE ALL");
+}
+
+#[test]
+fn sync_commit_that_holds_or_refuses_writes_is_critical() {
+    let setup = Setup::subject(1).with("appendonly", "yes").with("sync-commit", "yes");
+    let shard = Shard::start(&setup.with("cluster-node-timeout", "600000"), 3);
+    let (mut operator, ports) = (shard.servers[0].client(), [shard.servers[0].port()]);
+    nodes::await_in_sync_set(&shard.servers[0], 3);
+    operator.call(&["CONFIG", "SET", "min-sync-replicas", "3"]).ok();
+    await_status(&ports, 2, "fewer in-sync replicas than min-sync-replicas");
+    assert!(operator.call(&["INFO", "clients"]).text().contains("write_obstacle:NOREPLICAS"));
+    operator.call(&["CONFIG", "SET", "min-sync-replicas", "0"]).ok();
+
+    process::freeze(shard.servers[2].pid());
+    let mut writer = shard.servers[0].client();
+    wait::until(AGREE, || {
+        operator.call(&["INFO", "clients"]).text().contains("write_obstacle:none").then_some(())
+    });
+    writer.send(&["SET", "key", "value"]).expect("sent");
+    await_status(&ports, 2, "a replica that does not confirm them");
+    process::thaw(shard.servers[2].pid());
+    writer.try_read().expect("a reply").ok();
+    await_status(&ports, 0, "ok");
+}
+
+#[test]
+fn rules_between_slots_are_found_before_the_plain_port_goes() {
+    let Shard { mut servers, ports: plain } = Shard::start(&Setup::subject(2).with("appendonly", "yes"), 2);
+    let (mut client, ports) = (Client::to_port(plain[0]), [0, 1].map(|node| servers[node].port()));
+    for line in ["TS.CREATE load", "TS.CREATE load:avg", "TS.CREATERULE load load:avg AGGREGATION avg 10"] {
+        say(&mut client, line).ok();
+    }
+    await_status(&ports, 0, "(1 series)");
+    let _replica =
+        servers.remove(1).stop().with("plain-port", "0").with("cluster-databases", "16").start_again();
+    await_status(&ports, 1, "which this node does not allow");
+    for line in [
+        "TS.DELETERULE load load:avg",
+        "RENAME load:avg {load}:avg",
+        "TS.CREATERULE load {load}:avg AGGREGATION avg 10",
+    ] {
+        say(&mut client, line).ok();
+    }
+    wait::until_ok("no rule is left", AGREE, || {
+        let Answer { text, .. } = status(&ports, &["--no-wait"]);
+        (text.contains("16384 of 16384") && !text.contains("Compaction")).then_some(()).ok_or(text)
+    });
 }
 
 #[test]

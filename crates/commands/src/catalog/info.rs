@@ -19,7 +19,7 @@ use crate::state::command_log::LogKind;
 use crate::state::facts::{CoreFacts, DiskFault, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, WriteFacts};
 use crate::state::health::Verdict;
 use crate::state::Session;
-use crate::statistics::{Latencies, Totals};
+use crate::statistics::{Latencies, Totals, WaitReason};
 use config::{Config, Id};
 use keyspace::{Sizes, ValueType};
 use replication::ReplicationId;
@@ -49,6 +49,9 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     }
     if wanted.names.contains(KEYSIZES) {
         visit.keyspace.count_sizes(counted_slots(visit.facts, visit.only_core()), &mut gathered.sizes);
+    }
+    if wanted.has("sharding") {
+        gathered.count += visit.keyspace.count_cross_slot_links();
     }
     add_core(visit, visit.only_core(), gathered);
 }
@@ -167,6 +170,7 @@ fn sections(cx: &Exec<'_>, wanted: &Wanted, gathered: &Gathered) -> Report {
     let mut report = Report::default();
     let latencystats =
         |report: &mut Report, cx: &Exec<'_>, _: &Totals| latencystats(report, cx, &gathered.latencies);
+    let sharding = |report: &mut Report, cx: &Exec<'_>, _: &Totals| sharding(report, cx, gathered.count);
     let sections: &[(&str, &Section<'_>)] = &[
         ("server", &server),
         ("tls", &tls),
@@ -178,6 +182,7 @@ fn sections(cx: &Exec<'_>, wanted: &Wanted, gathered: &Gathered) -> Report {
         ("cpu", &cpu),
         ("cores", &cores),
         ("waits", &waits),
+        ("sharding", &sharding),
         ("modules", &modules),
         ("commandstats", &commandstats),
         ("errorstats", &errorstats),
@@ -295,6 +300,16 @@ fn clients(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("paused_timeout_milliseconds", left_ms);
     report.field("paused_clients", totals.paused_clients);
     report.field("relayed_clients", cx.facts.node.hand_over.relayed());
+    if cx.config.has_plain_port() {
+        let is_full = cx.facts.node.hand_over.connections() >= super::carried::most_connections(cx.config);
+        report.field("plain_port_full", u8::from(is_full));
+    }
+    // Sync commit holds replies, and not commands, so no gate shows it.
+    let awaited = &cx.facts.replication.sync.awaited;
+    let holds_replies = awaited.iter().any(|(_, delay)| delay.lag_us / 1_000 >= WaitReason::STUCK_MS);
+    let obstacle =
+        totals.write_obstacle.as_deref().or(holds_replies.then_some(WaitReason::SyncCommit.name()));
+    report.field("write_obstacle", obstacle.unwrap_or("none").to_owned());
 }
 
 fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
@@ -694,8 +709,26 @@ fn cores(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
 
 fn waits(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
     report.section("Waits");
-    for (reason, name) in crate::statistics::WaitReason::ALL {
+    for (reason, name) in WaitReason::ALL {
         report.row("wait_", name, [("usec", Value::from(totals.waits.of(reason)))]);
+    }
+}
+
+/// Writes how many series have a compaction rule into another slot, and whether any client can use such rules.
+fn sharding(report: &mut Report, cx: &Exec<'_>, series: u64) {
+    let config = cx.config;
+    let may_cross = !config.cluster_enabled() || config.cluster_allow_cross_slot() || config.has_plain_port();
+    report.section("Sharding");
+    report.field("cross_slot_series", series);
+    if series > 0 {
+        // A replica tells what would hold after its promotion.
+        let has_all = |map: &cluster::RoutingMap| {
+            slot::Slot::all().all(|slot| map.mine.contains(slot) || map.replicates(slot))
+        };
+        report.field(
+            "cross_slot_rules_work",
+            u8::from(may_cross && cx.facts.routing.as_deref().is_none_or(has_all)),
+        );
     }
 }
 

@@ -62,6 +62,13 @@ impl CommandError {
         fixed("ERR a transaction or a script can search only on a primary that serves all slots")
     }
 
+    /// A client at the cluster port of a node with a plain port has used `what`, which works only with a single shard.
+    pub fn needs_one_shard(what: &str) -> CommandError {
+        CommandError::Bytes(
+            format!("ERR only the plain port allows {what}, because that fails with several shards").into(),
+        )
+    }
+
     /// Some slots of a cluster have no answer to a query.
     pub fn shard_missing(why: &str) -> CommandError {
         CommandError::Bytes(format!("CLUSTERDOWN The query lacks a shard: {why}").into())

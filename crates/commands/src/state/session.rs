@@ -318,6 +318,17 @@ impl Session {
         config.cluster_enabled() && !self.is_plain
     }
 
+    /// Whether the client may use keys of several slots together, on a node of a cluster that has them all.
+    pub fn may_cross_slots(&self, config: &config::Config) -> bool {
+        config.cluster_allow_cross_slot() || (self.is_plain || self.crosses_slots) && config.has_plain_port()
+    }
+
+    /// Whether the client is refused all that needs a single shard. That holds at the cluster port of a node with a plain port, so
+    /// that an application can try the rules of several shards before there are any.
+    pub fn is_on_trial(&self, config: &config::Config) -> bool {
+        config.has_plain_port() && !self.may_cross_slots(config) && self.stream.is_none()
+    }
+
     /// Refuses a client of a plain port a command that is about one node.
     pub(crate) fn may_manage_node(&self) -> Result<(), crate::error::CommandError> {
         match self.is_plain {

@@ -156,6 +156,8 @@ pub struct Totals {
     pub paused_clients: u64,
     /// For how long clients have waited, by reason.
     pub waits: super::WaitTimes,
+    /// Why a primary takes no writes: the code of the error, or the name of the wait.
+    pub write_obstacle: Option<String>,
     /// The pause in force. Only the sum of a tour has it, from the core that answers.
     pub pause: super::Paused,
     /// Clients that wait for a key, for replicas, or for the end of a pause.
@@ -289,6 +291,7 @@ impl Totals {
         self.dirty += other.dirty;
         self.paused_clients += other.paused_clients;
         self.waits.add(&other.waits);
+        self.write_obstacle = self.write_obstacle.take().or_else(|| other.write_obstacle.clone());
         self.blocked_clients += other.blocked_clients;
         self.timed_clients += other.timed_clients;
         self.moved_clients += other.moved_clients;

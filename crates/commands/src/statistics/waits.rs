@@ -69,6 +69,14 @@ impl WaitReason {
         (WaitReason::SyncCommit, "sync_commit"),
         (WaitReason::Ledger, "ledger"),
     ];
+
+    /// So many milliseconds without progress are more than back-pressure.
+    pub const STUCK_MS: u64 = 2_000;
+
+    /// Returns the name in INFO.
+    pub fn name(self) -> &'static str {
+        WaitReason::ALL[self as usize].1
+    }
 }
 
 /// For how many microseconds clients have waited for each reason. Clients that wait together each count.

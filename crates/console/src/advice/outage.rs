@@ -57,6 +57,11 @@ pub fn look(nodes: &[Node], seen: &mut Seen) {
             add(problems::DOWN_WITHOUT_COVERAGE, "slots without an owner", None);
         }
     } else {
-        unserved().for_each(|(node, why)| add(problems::DOWN, &node.address, Some(why.words().into())));
+        // Too few in-sync replicas are a problem of their own, with a harmless remedy.
+        let lacks_replicas =
+            |node: &Node| node.sync_commit.as_ref().is_some_and(|it| it.leads && it.lacks_replicas);
+        for (node, why) in unserved().filter(|(node, _)| !lacks_replicas(node)) {
+            add(problems::DOWN, &node.address, Some(why.words().into()));
+        }
     }
 }

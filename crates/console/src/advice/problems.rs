@@ -256,7 +256,62 @@ pub const WRITES_HELD: Problem = problem(
     Critical,
     5,
     "The writes of a primary are held up",
-    "Its log tells for what it waits. FAILOVER ABORT ends a failover, SHUTDOWN ABORT a shutdown, and SCRIPT KILL a script.",
+    "Read its log, and look the reason up under \"Why clients wait\" in the manual. FAILOVER ABORT ends a failover, and SHUTDOWN ABORT \
+     a shutdown.",
+);
+pub const REPLIES_HELD: Problem = problem(
+    Critical,
+    5,
+    "The writes of a primary wait for a replica that does not confirm them",
+    "Repair the replica whose lag_ms grows in INFO replication of the primary. To go on without that replica, the primary needs a \
+     majority of voters that answer and can write nodes.conf.",
+);
+pub const LACKS_SYNC_REPLICAS: Problem = problem(
+    Critical,
+    2,
+    "A primary has fewer in-sync replicas than min-sync-replicas",
+    "Clients get NOREPLICAS. Start or repair its replicas. With a lower min-sync-replicas it serves at once, and new writes have fewer copies.",
+);
+pub const BUSY_SCRIPT: Problem = problem(
+    Critical,
+    0,
+    "A script or function does not end, and clients get BUSY",
+    "The node's log names it. Send SCRIPT KILL, or FUNCTION KILL. UNKILLABLE means that it has written: if it will never end, the node \
+     has to stop. First promote a replica, with CLUSTER FAILOVER FORCE in a cluster; without sync commit, that loses the writes that it \
+     lacks. Then send SHUTDOWN NOSAVE, and start the node again. With neither a replica nor an AOF, that loses all writes since the last \
+     snapshot.",
+);
+pub const AT_MAXCLIENTS: Problem = problem(
+    Critical,
+    0,
+    "A node has reached maxclients, and refuses new clients",
+    "Stop the application that leaks connections, or raise maxclients. If you cannot connect, ss -tn on its host shows who is connected.",
+);
+pub const HOLDS_ALL: Problem = problem(
+    Critical,
+    0,
+    "A node lets all commands wait",
+    "Look for CLIENT PAUSE ALL, which ends only when its time is over, or for a long command or script.",
+);
+pub const REFUSES_WHILE_LOADING: Problem = problem(
+    Critical,
+    0,
+    "A node refuses clients while it loads its data",
+    "Wait, and do not restart it. INFO persistence has the progress.",
+);
+pub const CROSS_SLOT_RULES: Problem = problem(
+    Note,
+    0,
+    "Compaction rules link time series of different slots",
+    "That works only with one shard. Before you add a shard or remove the plain port, give both keys of each rule the same hash tag. \
+     See \"Growing\" in the manual.",
+);
+pub const BROKEN_RULES: Problem = problem(
+    Warning,
+    0,
+    "Compaction rules link time series of different slots, which this node does not allow",
+    "As a primary, it refuses each sample that closes a bucket of these series. Give both keys of each rule the same hash tag. See \
+     \"Growing\" in the manual.",
 );
 pub const PRIMARY_LOADS: Problem = problem(
     Critical,

@@ -1,10 +1,22 @@
-//! Finds primaries that refuse writes for a reason that INFO does not show: their counts of such errors grow from look to look.
+//! Finds nodes that refuse clients: by the error that a question gets, by `write_obstacle` in INFO, or because their counts of errors
+//! grow from look to look.
 
-use super::problems::{Severity, REFUSES_WRITES};
+use super::problems::{self, Problem, Severity, REFUSES_WRITES};
 use super::{Seen, HIGH};
 use crate::figures::{Figures, REFUSALS};
-use crate::nodes::Node;
+use crate::nodes::{Node, HOLDS_COMMANDS, TOO_MANY_CLIENTS};
 use std::collections::BTreeMap;
+
+/// Returns the problem of a node that gives no figures for this reason, if all its clients meet the same.
+pub fn of_reason(why: &str) -> Option<Problem> {
+    let known = [
+        ("BUSY ", problems::BUSY_SCRIPT),
+        ("LOADING ", problems::REFUSES_WHILE_LOADING),
+        (TOO_MANY_CLIENTS, problems::AT_MAXCLIENTS),
+        (HOLDS_COMMANDS, problems::HOLDS_ALL),
+    ];
+    known.into_iter().find(|(sign, _)| why.contains(sign)).map(|(_, problem)| problem)
+}
 
 /// The counts of the last look.
 #[derive(Debug, Default)]
@@ -19,7 +31,7 @@ impl Refusals {
         self.looks == 1 && self.by_address.values().flatten().any(|&count| count > 0)
     }
 
-    /// Adds the primaries that have refused writes since the last look, unless they have a critical problem already.
+    /// Adds the primaries that refuse writes, or have done so since the last look, unless they have a critical problem already.
     pub fn look<'n>(&mut self, primaries: impl Iterator<Item = &'n Node>, seen: &mut Seen) {
         let before = std::mem::take(&mut self.by_address);
         self.looks = self.looks.saturating_add(1);
@@ -28,8 +40,10 @@ impl Refusals {
             self.by_address.insert(node.address.clone(), figures.signs.refusals);
             let counts = figures.signs.refusals.iter().zip(before.get(&node.address).into_iter().flatten());
             let grown = REFUSALS.into_iter().zip(counts).filter(|(_, (now, before))| now > before);
-            let codes: Vec<&str> =
-                grown.map(|(code, _)| code).filter(|code| is_of_write(code, figures)).collect();
+            let codes: Vec<&str> = match &figures.signs.refuses_with {
+                Some(code) => vec![code],
+                None => grown.map(|(code, _)| code).filter(|code| is_of_write(code, figures)).collect(),
+            };
             let is_explained = seen
                 .keys()
                 .any(|(problem, place)| problem.severity <= Severity::Critical && *place == node.address);

@@ -18,9 +18,12 @@ impl fmt::Display for Summary {
         };
         match self.slots_served {
             Some(slots) => writeln!(f, "{state}: {slots} of {SLOT_COUNT} slots are served\n")?,
+            None if self.nodes.is_empty() => writeln!(f, "{state}: no node gives its view")?,
             None => writeln!(f, "{state}: a standalone node\n")?,
         }
-        write_table(f, &self.nodes)?;
+        if !self.nodes.is_empty() {
+            write_table(f, &self.nodes)?;
+        }
         write_waits(f, &self.nodes)?;
         for finding in &self.problems {
             let severity = match finding.problem.severity {

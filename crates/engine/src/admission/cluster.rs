@@ -49,8 +49,7 @@ impl Engine {
                 || are_channels && self.serves_channels_as_replica(routing, slot)
                 || self.reads_on_replica(routing, session) && !writes && routing.replicates(slot)
         };
-        let crosses =
-            self.config.cluster_allow_cross_slot() || session.crosses_slots && self.settings.cross_slot;
+        let crosses = session.may_cross_slots(&self.config);
         let (mut first, mut is_crossed, mut may_cross) = (None, false, crosses && !are_channels);
         let mut must_wait = false;
         request.for_each_command(session, |db, row, args| {
@@ -65,6 +64,9 @@ impl Engine {
         let Some(first) = first else { return Ok(()) };
         let owner = routing.owner(first).ok_or(CommandError::SlotNotServed)?;
         let is_down = routing.state != ClusterState::Ok;
+        if matches!(caller, Caller::Exec) && session.is_on_trial(&self.config) {
+            is_crossed |= session.watched.iter().flat_map(|it| &it.keys).any(|key| key.place.slot != first);
+        }
         Err(match () {
             () if is_crossed && !may_cross => CommandError::CrossSlot,
             () if is_down && are_channels && !routing.allow_pubsubshard_when_down => {

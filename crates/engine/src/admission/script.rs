@@ -18,6 +18,8 @@ pub struct ScriptRights {
     pub allows_oom: bool,
     /// Whether it may use keys of several slots in a cluster.
     pub crosses_slots: bool,
+    /// Whether it has to stay in the slot of its named keys, whatever it declares ([`Session::is_on_trial`]).
+    pub is_on_trial: bool,
     /// The slot of its first key.
     pub slot: Option<Slot>,
     /// The slot of the first key that its caller has named. The script has waited if that slot was held.
@@ -36,13 +38,14 @@ impl ScriptRights {
         flags: Option<script::Flags>,
         is_read_only: bool,
         slot: Option<Slot>,
-        session: &Session,
+        (session, config): (&Session, &config::Config),
         args: Args<'_>,
     ) -> ScriptRights {
         ScriptRights {
             is_read_only: is_read_only || flags.is_some_and(|flags| flags.no_writes),
             allows_oom: flags.is_some_and(|flags| flags.allow_oom),
             crosses_slots: session.is_plain || flags.is_none_or(|flags| flags.allow_cross_slot_keys),
+            is_on_trial: session.is_on_trial(config),
             slot,
             named_slot: slot,
             db: session.db,
@@ -103,6 +106,9 @@ impl Engine {
             }
             Gate::ScriptSlot if is_other_slot && !rights.crosses_slots && self.facts.routing.is_some() => {
                 "ERR Script attempted to access keys that do not hash to the same slot"
+            }
+            Gate::ScriptSlot if rights.is_on_trial && slot.is_some() && slot != rights.named_slot => {
+                return Err(CommandError::needs_one_shard("a key outside of the slot of the script's KEYS"))
             }
             Gate::ScriptSlot
                 if self.gates.slots_held

@@ -139,8 +139,13 @@ impl Engine {
         (running.sha, running.keeps_state) = (sha, keeps_state);
         running.name.clear();
         running.name.extend_from_slice(args.get(1));
-        running.rights =
-            ScriptRights::new(flags, is_read_only, running.slots.first().copied(), session, args);
+        running.rights = ScriptRights::new(
+            flags,
+            is_read_only,
+            running.slots.first().copied(),
+            (session, &self.config),
+            args,
+        );
         running.began = self.now;
         running.mode = mode;
         running.busy.clone_from(&core.busy);
@@ -170,6 +175,7 @@ impl Running {
         let session = &mut self.session;
         session.tracker.clone_from(&client.tracker);
         (session.caching, session.is_plain) = (client.caching, client.is_plain);
+        session.crosses_slots = client.crosses_slots;
         (session.db, session.is_import_source) = (client.db, client.is_import_source);
         session.stream = client.stream.as_ref().map(|_| Box::default());
         (session.readonly, self.asks) = (client.readonly, client.asking);

@@ -291,7 +291,10 @@ impl Core {
             self.engine.measure_scripts();
             let (watched_keys, now_us) =
                 (self.engine.keyspace.watched_keys() as u64, self.engine.now().unix_us);
+            // The counters of a parked core are kept for later, and its gates stop nobody.
+            let obstacle = self.parked.write_obstacle(&self.engine).filter(|_| !self.is_parked());
             let totals = self.engine.totals_mut();
+            totals.write_obstacle = obstacle;
             (totals.watched_keys, totals.watching_clients, totals.active_clients) = (watched_keys, 0, 0);
             totals.paused_clients = self.parked.count(Queue::Gate) as u64;
             (totals.blocked_clients, totals.max_input, totals.max_output) = (totals.paused_clients, 0, 0);

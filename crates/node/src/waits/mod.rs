@@ -31,7 +31,7 @@ use crate::loans::Wanted;
 use crate::message::Batch;
 use commands::statistics::{WaitReason, WaitTimes};
 use commands::Table;
-use engine::{Gates, Hold};
+use engine::{Engine, Gates, Hold, Shut};
 use slot::Slot;
 use std::collections::VecDeque;
 
@@ -170,6 +170,25 @@ impl Parked {
     /// Returns whether a batch waits at a gate for this reason.
     pub fn waits_for(&self, reason: WaitReason) -> bool {
         self.queues[Queue::Gate as usize].iter().any(|batch| batch.waiting.reason() == Some(reason))
+    }
+
+    /// Returns why this core of a primary takes no writes: the code of the error, or the name of the wait.
+    pub fn write_obstacle(&self, engine: &Engine) -> Option<String> {
+        use WaitReason::{Eviction, FullTurn, Indexes, LogBacklog};
+        let facts = engine.facts();
+        if !facts.role().is_primary() || facts.routing.as_ref().is_some_and(|map| map.mine.is_empty()) {
+            return None;
+        }
+        let reason = match engine.admit_any_write() {
+            Err(Shut::Refused(error)) => return Some(error.code()),
+            // Under load these gates open and shut all the time, and others hold only some writes. So the queue decides.
+            Ok(()) | Err(Shut::Waits(FullTurn | LogBacklog | Indexes | Eviction)) => {
+                let is_stuck = u64::from(self.gate_ticks) * crate::TICK_MS >= WaitReason::STUCK_MS;
+                self.queues[Queue::Gate as usize].front().filter(|_| is_stuck)?.waiting.reason()?
+            }
+            Err(Shut::Waits(reason)) => reason,
+        };
+        Some(reason.name().into())
     }
 
     /// Counts the time of all waits so far, so that a long one shows while it lasts.

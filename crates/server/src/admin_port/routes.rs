@@ -74,6 +74,7 @@ impl Routes {
         let scrape = Scrape {
             report: report.as_ref().ok(),
             is_ready: verdict.is_some_and(Verdict::is_ready),
+            is_busy: self.node.facts.scripts.stuck().is_some(),
             is_witness: self.node.config().cluster_witness(),
             cluster_info: match &cluster_info {
                 resp::Response::Text(text) => std::str::from_utf8(text).unwrap_or_default(),

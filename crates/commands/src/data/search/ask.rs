@@ -8,7 +8,7 @@ use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
 use crate::state::facts::NodeFacts;
-use crate::state::search::{has_all_slots, Cursor, Defined, Query, Reading, Step, Task, Told};
+use crate::state::search::{check_alone, Cursor, Defined, Query, Reading, Step, Task, Told};
 use crate::state::Session;
 use config::Config;
 use resp::{parse_integer, Args, Reply};
@@ -20,7 +20,7 @@ const LONGEST_IDLE_MS: u64 = 300_000;
 
 pub(super) const AT_ONCE: EveryCore = EveryCore {
     locked: false,
-    check: |cx, args| asked_index(cx, args).and_then(|_| check_alone(cx)),
+    check: |cx, args| asked_index(cx, args).and_then(|_| check_alone(cx.facts, cx.session, cx.config)),
     visit: answer_here,
     finish,
 };
@@ -31,13 +31,6 @@ pub(super) const READ_AT_ONCE: EveryCore = EveryCore {
     visit: read_here,
     finish,
 };
-
-/// Checks that a transaction or a script, which cannot wait for other nodes, needs none.
-pub(super) fn check_alone(cx: &Exec<'_>) -> Outcome {
-    has_all_slots(cx.facts.routing.as_deref())
-        .then_some(())
-        .ok_or_else(CommandError::query_needs_other_shards)
-}
 
 /// Returns the query of a command whose user may ask the index.
 pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
@@ -125,9 +118,10 @@ fn read_here(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
     run_here(visit, args.get(2), gathered, |visit, index| {
         let (node, now_ms, count) = (&visit.facts.node, visit.now.unix_ms(), count_of(args)?);
         let (id, cursor) = take_cursor(node, visit.session, index, args, now_ms)?;
-        if !has_all_slots(visit.facts.routing.as_deref()) && !cursor.reading.answer.has_at_hand(count) {
+        let refusal = check_alone(visit.facts, visit.session, visit.config).err();
+        if let Some(error) = refusal.filter(|_| !cursor.reading.answer.has_at_hand(count)) {
             node.cursors.keep((id, false), cursor, &node.budget, now_ms)?;
-            return Err(CommandError::query_needs_other_shards());
+            return Err(error);
         }
         Ok(next_batch((id, cursor), count, index, visit.config, visit.session, now_ms))
     });

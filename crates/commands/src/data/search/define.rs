@@ -7,11 +7,11 @@
 //! 3. FT.DROPINDEX DD first has the cores delete the keys in steps. The tour deletes those that have come meanwhile.
 //! 4. In a cluster, the change of a client is noted for the ledger, and its reply waits until the other nodes have it.
 
-use super::{ask, denial, family, index_of, permit, unknown_index, Outcome};
+use super::{denial, family, index_of, permit, unknown_index, Outcome};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::search::{has_all_slots, Catalog, Defined, Query, Room, Step, Task, Told};
+use crate::state::search::{check_alone, has_all_slots, Catalog, Defined, Query, Room, Step, Task, Told};
 use cluster::{ClusterState, RoutingMap};
 use resp::{Args, Reply};
 use search::{Definition, Family};
@@ -247,7 +247,7 @@ pub(super) fn deletion(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> 
     let index = index_of(cx, args, 1)?;
     let deletes = args.len() == 3;
     if deletes && (cx.session.in_exec || cx.session.in_script) {
-        ask::check_alone(cx)?;
+        check_alone(cx.facts, cx.session, cx.config)?;
     }
     permit(cx, args, index.definition.prefixes(), deletes)?;
     Ok(deletes.then(|| deletion_of(&index).of_all_shards(cx.facts.routing.as_deref())))

@@ -1,7 +1,7 @@
 //! Rules of compaction between keys: TS.CREATERULE, TS.DELETERULE, and the writes to destinations.
 //!
 //! A rule holds while the source and the destination name each other. So it ends when either key is deleted, and holds again when
-//! both are restored. In a cluster both keys have one slot, unless the node has all slots and allows commands on several.
+//! both are restored. In a cluster both keys have one slot, unless the node has all slots and allows the client commands on several.
 
 use super::access::{change, existing, foresee, natural, series_of};
 use super::create::{defaults, make, Named, MOST_LABELS};
@@ -65,9 +65,7 @@ fn check_destination(cx: &Exec, source: &Key, destination: &[u8]) -> Outcome {
         return Ok(());
     };
     let destination = cx.keys.locate(destination);
-    let may_cross = || {
-        (cx.config.cluster_allow_cross_slot() || cx.config.has_plain_port()) && has_all_slots(Some(routing))
-    };
+    let may_cross = || cx.session.may_cross_slots(cx.config) && has_all_slots(Some(routing));
     if destination.place.slot != source.place.slot && !may_cross() {
         return Err(CommandError::of_series(
             "the keys of a compaction rule need the same hash tag in a cluster; TS.DELETERULE key key removes the rules of a key",
@@ -151,6 +149,14 @@ fn link(cx: &mut Exec, source: Key, destination: Key, kept: Vec<Rule>, new: Rule
         change(cx, &key, set).expect("it is a series");
         cx.changed(key, event, 1);
     }
+    index_rules(cx, source);
+    index_rules(cx, destination);
+}
+
+/// Tells the keyspace that a series has other rules.
+fn index_rules(cx: &mut Exec, key: Key) {
+    let db = cx.keys.db();
+    cx.keys.keyspace().index_links(db, key.place, key.bytes);
 }
 
 /// `TS.CREATERULE sourceKey destKey AGGREGATION aggregator bucketDuration [alignTimestamp]`
@@ -221,6 +227,7 @@ pub(super) fn deleterule(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcom
         of_source?.and(of_destination?).ok_or_else(CommandError::no_series)?;
         return Err(CommandError::of_series("compaction rule does not exist"));
     }
+    index_rules(cx, from);
     cx.changed(from, Event::TS_DELETERULE_SRC, source_had.into());
     cx.changed(to, Event::TS_DELETERULE_DEST, destination_had.into());
     reply.ok();

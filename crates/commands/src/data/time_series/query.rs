@@ -10,7 +10,7 @@ use crate::framework::{Exec, Gathered, Visit};
 use crate::state::facts::NodeFacts;
 use crate::state::search::part::read_order;
 use crate::state::search::series::{Answer, Round};
-use crate::state::search::{has_all_slots, Query, Step, Task, Told};
+use crate::state::search::{check_alone, has_all_slots, Query, Step, Task, Told};
 use crate::state::Session;
 use config::Config;
 use resp::{Args, Reply};
@@ -20,9 +20,7 @@ pub(super) const AT_ONCE: EveryCore = EveryCore {
     locked: false,
     check: |cx, args| {
         request::selection(args, cx.session.db)?;
-        has_all_slots(cx.facts.routing.as_deref())
-            .then_some(())
-            .ok_or_else(CommandError::query_needs_other_shards)
+        check_alone(cx.facts, cx.session, cx.config)
     },
     visit: answer_here,
     finish,

@@ -6,7 +6,10 @@
 //!    is asked afterwards, for all others. So a key that moves in between is shown once.
 
 use crate::error::CommandError;
+use crate::state::facts::CoreFacts;
+use crate::state::Session;
 use cluster::{ClusterState, NodeId, RoutingMap};
+use config::Config;
 use slot::{home_of, Slot, SlotSet};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -49,6 +52,17 @@ impl Gaps {
 /// Returns whether a node answers queries alone: it is in no cluster, or serves all slots.
 pub fn has_all_slots(routing: Option<&RoutingMap>) -> bool {
     routing.is_none_or(|routing| routing.served() == SlotSet::full())
+}
+
+/// Checks that a transaction or a script, which cannot wait for other nodes, needs none for a query.
+pub fn check_alone(facts: &CoreFacts, session: &Session, config: &Config) -> Result<(), CommandError> {
+    match has_all_slots(facts.routing.as_deref()) {
+        false => Err(CommandError::query_needs_other_shards()),
+        true if session.is_on_trial(config) => {
+            Err(CommandError::needs_one_shard("a query in a transaction or a script"))
+        }
+        true => Ok(()),
+    }
 }
 
 /// What a job shows of the indexes of its slices.

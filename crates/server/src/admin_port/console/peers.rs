@@ -141,6 +141,9 @@ impl Peers {
             None => exchange.client.request(&["RESET"]),
         }
         let replies = exchange.call(peer_client::Client::poll_replies).await?;
+        if matches!(&replies[..], [Response::Error(error)] if error.starts_with(nodes::TOO_MANY_CLIENTS)) {
+            return Ok(Err(nodes::TOO_MANY_CLIENTS.into()));
+        }
         if let ([Response::Error(error)], Some(_)) = (&replies[..], password) {
             // The rest of an error may quote the command, with the password.
             let code: String = error.chars().take_while(char::is_ascii_uppercase).take(16).collect();

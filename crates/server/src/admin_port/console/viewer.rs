@@ -166,8 +166,14 @@ impl Viewer {
         if !self.is_fresh(&Subject::Nodes) {
             let is_cluster = self.node.config().cluster_enabled();
             let listing = ask_here(client, &[call(nodes::first_question(is_cluster))]).await;
-            let mut nodes = nodes::list(is_cluster, &listing)
-                .map_err(|reason| format!("The node does not tell which nodes there are: {reason}."))?;
+            let mut nodes = nodes::list(is_cluster, &listing).map_err(|reason| {
+                let advice = Finding::of_refusal("", &reason).map(|it| format!(" {}", it.advice()));
+                format!(
+                    "The node does not tell which nodes there are: {}.{}",
+                    reason.trim_end_matches('.'),
+                    advice.unwrap_or_default()
+                )
+            })?;
             let questions = |node: &nodes::Node| node.questions(is_cluster).into_iter().map(call).collect();
             let asking = self.peers.ask_all((client, &self.identity), &nodes, NODES_WITHIN, questions);
             let (answers, ()) = zip(asking, self.compare_directives(client, &nodes)).await;
