@@ -9,19 +9,19 @@ SHELL := bash
 .DEFAULT_GOAL := help
 
 # The one place for versions of what is installed from outside of Cargo.lock.
-PYTHON_PACKAGES := redis==7.4.1 rq==3.1.0 celery[redis]==5.7.0 django==5.2.20
+PYTHON_PACKAGES := redis==8.2.1 rq==3.1.0 celery[redis]==5.7.0 django==5.2.20
 # The libraries that search have an environment of their own: they bring hiredis, which changes how redis-py reads replies.
-SEARCH_PACKAGES := $(filter redis==%,$(PYTHON_PACKAGES)) redisvl==0.30.0 redis-om==1.2.0 langgraph==1.3.6 \
+SEARCH_PACKAGES := $(filter redis==%,$(PYTHON_PACKAGES)) redisvl==0.30.0 redis-om==1.2.0 langgraph==1.3.7 \
     langgraph-checkpoint==4.4.2 langgraph-checkpoint-redis==0.5.2
-NODE_PACKAGES := ioredis@5.11.1 bullmq@6.7.12 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
-    @socket.io/redis-adapter@8.3.0 playwright-core@1.64.1
-PYTHON_LINTERS := ruff==0.17.7 mypy==2.4.1
+NODE_PACKAGES := ioredis@6.2.0 bullmq@6.9.14 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
+    @socket.io/redis-adapter@8.3.0 playwright-core@1.66.1
+PYTHON_LINTERS := ruff==0.17.9 mypy==2.5.0
 # For the clients in benches/python. SciPy is there for its docstrings, which make the text long enough for 100,000 embeddings.
 BENCH_PACKAGES := $(filter redis==%,$(PYTHON_PACKAGES)) hiredis==3.5.0 numpy==2.4.6 onnxruntime==1.32.0 tokenizers==1.0.1 \
-    huggingface_hub==2.8.0 scipy==1.17.1
+    huggingface_hub==2.10.0 scipy==1.17.1
 # Programs from conda-forge: the name by which the tests know one, and its package.
 PINNED_PYTHON := python:python=3.11
-PINNED_NODE := node:nodejs=22
+PINNED_NODE := node:nodejs=26
 REFERENCE := reference:redis-server=7.0.12
 PEERS := valkey:valkey-server=9.1 redis_8:redis-server=8.8 redis_7:redis-server=7.2 helm:kubernetes-helm=4.2
 # For backups to S3: a server, and the program that copies them.

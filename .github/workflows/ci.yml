@@ -20,7 +20,7 @@ jobs:
     # .ci/run installs Debian's packages, such as Chromium. And a program that is built on Debian 12 starts with glibc 2.34,
     # which a test checks.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Without --privileged, Docker refuses io_uring, user namespaces and mounts. --init reaps the orphans of killed processes.
       options: --privileged --init --shm-size 2g --ulimit nofile=65536:65536 --ulimit memlock=-1:-1
       volumes:
@@ -54,7 +54,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     env:
-      RUSTUP_TOOLCHAIN: "1.95"
+      RUSTUP_TOOLCHAIN: "1.100"
     steps:
       - uses: actions/checkout@v5
         with:
@@ -72,7 +72,7 @@ jobs:
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 90
     env:
-      RUSTUP_TOOLCHAIN: "1.95"
+      RUSTUP_TOOLCHAIN: "1.100"
     steps:
       - uses: actions/checkout@v5
         with:

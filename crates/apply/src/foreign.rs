@@ -112,7 +112,9 @@ mod tests {
 
     fn stream(commands: &[&str]) -> Vec<u8> {
         let mut bytes = Vec::new();
-        commands.iter().for_each(|command| resp::write_command(&mut bytes, command.split(' ')));
+        commands
+            .iter()
+            .for_each(|command| resp::write_command(&mut bytes, Vec::from_iter(command.split(' '))));
         bytes
     }
 

@@ -74,7 +74,7 @@ impl Dictionary {
     /// Adds a user, and returns the number that it keeps. Fails if the dictionary has just lost its last one.
     pub fn add_user(&self) -> Option<DictionaryId> {
         let more = |users: usize| (users > 0).then_some(users + 1);
-        self.users.0.fetch_update(Ordering::AcqRel, Ordering::Acquire, more).ok().map(|_| self.id)
+        self.users.0.try_update(Ordering::AcqRel, Ordering::Acquire, more).ok().map(|_| self.id)
     }
 }
 

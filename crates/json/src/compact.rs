@@ -91,7 +91,7 @@ pub fn seal(text: &mut Vec<u8>) {
 }
 
 /// Collects the groups in the array or object at `start`. Returns its end.
-fn find_groups(text: &[u8], start: usize, groups: &mut SmallVec<[Group; 64]>) -> usize {
+fn find_groups(text: &[u8], start: usize, groups: &mut SmallVec<Group, 64>) -> usize {
     if matches!(text[start + 1], b']' | b'}') {
         return start + 2;
     }

@@ -19,13 +19,13 @@ const TREE_MIN: usize = TEXT_MAX / 2;
 const TEXT_EDITS_MAX: usize = 16;
 
 /// The ranks that lead from the root to a value.
-pub type Place = SmallVec<[u32; 6]>;
+pub type Place = SmallVec<u32, 6>;
 
 /// Normalized text, which is borrowed from the command if it can be.
 #[derive(Debug)]
 pub enum Bytes<'a> {
     Borrowed(&'a [u8]),
-    Made(SmallVec<[u8; 24]>),
+    Made(SmallVec<u8, 24>),
 }
 
 impl std::ops::Deref for Bytes<'_> {
@@ -185,7 +185,7 @@ impl Edit<'_> {
 /// What a write does to a document.
 #[derive(Debug)]
 pub struct Edits<'a> {
-    edits: SmallVec<[Edit<'a>; 1]>,
+    edits: SmallVec<Edit<'a>, 1>,
     /// A length that the text does not exceed while the edits are applied.
     most_bytes: usize,
 }

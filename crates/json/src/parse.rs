@@ -89,9 +89,9 @@ pub struct Parser {
     wide: Vec<(Vec<u8>, Container)>,
     /// The unfinished item of the innermost node, or the whole text if there is no node.
     out: Vec<u8>,
-    open: SmallVec<[Open; 8]>,
+    open: SmallVec<Open, 8>,
     /// Where the labels of the items of `open` are. That of an element is empty.
-    labels: SmallVec<[Range<usize>; 32]>,
+    labels: SmallVec<Range<usize>, 32>,
     root: Option<Container>,
 }
 

@@ -45,7 +45,7 @@ pub(crate) struct Located<'a> {
     pub value: Json<'a>,
 }
 
-type AllLocated<'a> = SmallVec<[Located<'a>; 1]>;
+type AllLocated<'a> = SmallVec<Located<'a>, 1>;
 
 impl<'p> Path<'p> {
     /// Parses a path.
@@ -94,7 +94,7 @@ impl<'p> Path<'p> {
     }
 
     /// Returns the values that a query selects. Fails for a projection.
-    pub fn select<'a>(&self, root: Json<'a>, budget: &mut Budget) -> Result<SmallVec<[Json<'a>; 1]>, Error> {
+    pub fn select<'a>(&self, root: Json<'a>, budget: &mut Budget) -> Result<SmallVec<Json<'a>, 1>, Error> {
         let found = Search::new(root, budget).follow(self.query()?, root, None)?;
         Ok(found.iter().map(|found| found.value).collect())
     }
@@ -104,7 +104,7 @@ impl<'p> Path<'p> {
         &'a self,
         root: Json<'a>,
         budget: &mut Budget,
-    ) -> Result<SmallVec<[Item<'a>; 1]>, Error> {
+    ) -> Result<SmallVec<Item<'a>, 1>, Error> {
         let mut search = Search::new(root, budget);
         match &self.projection {
             Some(expression) => Ok(search.evaluate(expression, root)?.unwrap_or_default()),

@@ -76,11 +76,11 @@ pub struct Plan<'w> {
     /// How many values are changed.
     pub changed: usize,
     /// An outcome for each match, in the order of the path. Set, Merge, Delete and Clear have none.
-    pub outcomes: SmallVec<[Outcome; 1]>,
+    pub outcomes: SmallVec<Outcome, 1>,
     /// Whether the path has selected a value.
     pub has_matches: bool,
     /// The values into which a patch is merged.
-    merged: SmallVec<[Place; 1]>,
+    merged: SmallVec<Place, 1>,
     dispute: Dispute,
     /// Whether the write has an effect that only valkey-json gives it (rule 4).
     is_valkeys_own: bool,
@@ -146,7 +146,7 @@ impl Write {
     }
 }
 
-type Matches<'a> = SmallVec<[Located<'a>; 1]>;
+type Matches<'a> = SmallVec<Located<'a>, 1>;
 
 /// Applies rules 1 and 2.
 fn outermost(mut matches: Matches<'_>) -> Matches<'_> {
@@ -280,7 +280,7 @@ impl<'w> Planner<'w, '_> {
 
     /// Plans a write that has an outcome for each match.
     fn each(&mut self, write: &'w Write, matches: Matches<'_>) -> Result<(), Error> {
-        let mut order: SmallVec<[usize; 1]> = (0..matches.len()).collect();
+        let mut order: SmallVec<usize, 1> = (0..matches.len()).collect();
         order.sort_unstable_by_key(|&index| &matches[index].place);
         self.plan.outcomes.resize(matches.len(), Outcome::Popped(None));
         for same in order.chunk_by(|&a, &b| matches[a].place == matches[b].place) {

@@ -138,7 +138,7 @@ fn text_of(value: Json<'_>) -> Option<Vec<u8>> {
 }
 
 /// Returns the values that a path selects, or `None` if it is no path or takes too much work.
-pub fn select<'a>(root: Json<'a>, path: &[u8]) -> Option<SmallVec<[Json<'a>; 1]>> {
+pub fn select<'a>(root: Json<'a>, path: &[u8]) -> Option<SmallVec<Json<'a>, 1>> {
     Path::parse(path).ok()?.select(root, &mut Budget::limited()).ok()
 }
 

@@ -300,7 +300,7 @@ impl World {
 
     fn module_message(&self, script: &mut Script<'_>) -> Vec<u8> {
         // Sync commit has the most kinds of messages.
-        let protocol = Protocol::ALL.get(script.pick(17)).copied().unwrap_or(Protocol::Sync);
+        let protocol = Protocol::ALL.get(script.pick(18)).copied().unwrap_or(Protocol::Sync);
         let mut payload = payloads::payload(protocol, &self.names, script);
         if script.pick(4) == 3 {
             let at = (script.pick(256) * 256 + script.pick(256)) % payload.len();

@@ -2,8 +2,8 @@
 
 mod acknowledgements;
 mod aside;
-mod loading_nodes;
 mod foreign;
+mod loading_nodes;
 mod long_life;
 mod mirror;
 mod mixed_writes;

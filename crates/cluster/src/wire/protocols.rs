@@ -4,8 +4,8 @@
 //! version, or one that cannot be read, is ignored.
 
 use crate::failover::copy_messages::CopyMessage;
-use crate::membership::loads::Loads;
 use crate::failover::stopped::StoppedMessage;
+use crate::membership::loads::Loads;
 use crate::membership::reports::Report;
 use crate::moves::{atomic_slots, notices, open_slots};
 use crate::wire::codec::Body;
@@ -52,7 +52,7 @@ pub enum Protocol {
 
 impl Protocol {
     /// All protocols.
-    pub const ALL: [Protocol; 16] = {
+    pub const ALL: [Protocol; 17] = {
         use Protocol::*;
         [
             Notice,

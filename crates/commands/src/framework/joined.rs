@@ -22,7 +22,7 @@ pub fn join(
         }
         Joined::Elements => {
             // Where the next element of each part begins.
-            let mut next: smallvec::SmallVec<[Mark; 8]> =
+            let mut next: smallvec::SmallVec<Mark, 8> =
                 parts.iter().map(|(reply, range)| reply.first_element(range.start)).collect();
             out.array(keys.len());
             for part in keys {

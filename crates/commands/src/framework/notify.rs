@@ -81,11 +81,11 @@ fn publish(happened: &Happened, node: &NodeFacts, heard: Heard, pushes: &mut Vec
 }
 
 /// Returns the channel of a key or of an event.
-fn channel(start: &[u8], db: u16, name: &[u8]) -> SmallVec<[u8; 128]> {
-    let mut channel = SmallVec::from_slice(start);
-    channel.extend_from_slice(&format_integer(db.into()));
-    channel.extend_from_slice(b"__:");
-    channel.extend_from_slice(name);
+fn channel(start: &[u8], db: u16, name: &[u8]) -> SmallVec<u8, 128> {
+    let mut channel = SmallVec::from(start);
+    channel.extend(&*format_integer(db.into()));
+    channel.extend(b"__:");
+    channel.extend(name);
     channel
 }
 

@@ -347,7 +347,7 @@ impl Caches {
             self.change(readers, |readers| readers.add(tracker));
         }
         // The key itself is the last of its part, so it goes only if it is alone there. A long name may need the room of several.
-        let (mut freed, mut all_gone) = (0, SmallVec::<[_; 1]>::new());
+        let (mut freed, mut all_gone) = (0, SmallVec::<_, 1>::new());
         while self.is_above(most) && freed < ENTRY_BYTES + key.len() {
             let Some((gone, readers)) = part.swap_remove_index(0) else { break };
             freed += bytes_of(&gone, &readers);

@@ -11,7 +11,7 @@ use super::syntax::{Expression, Relation, Segment};
 use crate::compare::{equal, order, Numbers};
 use crate::write::Dispute;
 use crate::{Error, Json, Number};
-use smallvec::{smallvec, SmallVec};
+use smallvec::SmallVec;
 use std::cmp::Ordering;
 
 /// A value that a path has selected or computed.
@@ -19,7 +19,7 @@ pub struct Item<'a>(Source<'a>);
 
 enum Source<'a> {
     Selected(Json<'a>),
-    Computed(SmallVec<[u8; 24]>),
+    Computed(SmallVec<u8, 24>),
 }
 
 impl<'a> Item<'a> {
@@ -58,7 +58,7 @@ impl<'a> Item<'a> {
     }
 }
 
-pub type Items<'a> = SmallVec<[Item<'a>; 1]>;
+pub type Items<'a> = SmallVec<Item<'a>, 1>;
 
 /// Returns the number of a list that has one value.
 pub fn only_number(items: &[Item<'_>]) -> Option<Number> {
@@ -113,7 +113,7 @@ impl<'a> Search<'a, '_> {
         'a: 'e,
     {
         Ok(match expression {
-            Expression::Literal(text) => Some(smallvec![Item::selected(Json::of(text))]),
+            Expression::Literal(text) => Some(SmallVec::from([Item::selected(Json::of(text))])),
             Expression::Query { from_root, segments } => {
                 let found = self.follow(segments, if *from_root { self.root } else { current }, None)?;
                 Some(found.iter().map(|found| Item::selected(found.value)).collect())
@@ -125,10 +125,10 @@ impl<'a> Search<'a, '_> {
                     let operand = self.evaluate(operand, current)?.and_then(|items| only_number(&items));
                     result = result.zip(operand).and_then(|(left, right)| arithmetic.of(left, right).ok());
                 }
-                result.map(|number| smallvec![Item::number(number)])
+                result.map(|number| SmallVec::from([Item::number(number)]))
             }
             Expression::Call(function, arguments) => self.call(*function, arguments, current)?,
-            _ => Some(smallvec![Item::boolean(self.test(expression, current)?)]),
+            _ => Some(SmallVec::from([Item::boolean(self.test(expression, current)?)])),
         })
     }
 

@@ -5,7 +5,7 @@ use super::pattern::Mode;
 use super::select::{element, Search};
 use super::syntax::{Expression, Relation, Segment};
 use crate::{Arithmetic, Budget, Error, Json, Number};
-use smallvec::{smallvec, SmallVec};
+use smallvec::SmallVec;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Function {
@@ -75,13 +75,13 @@ impl<'a> Search<'a, '_> {
     where
         'a: 'e,
     {
-        let mut lists = SmallVec::<[Items<'e>; 2]>::new();
+        let mut lists = SmallVec::<Items<'e>, 2>::new();
         for argument in arguments {
             self.budget.spend(2)?;
             let Some(list) = self.evaluate(argument, current)? else { return Ok(None) };
             lists.push(list);
         }
-        let one = |item: Option<Item<'e>>| item.map(|item| smallvec![item]);
+        let one = |item: Option<Item<'e>>| item.map(|item| SmallVec::from([item]));
         Ok(match (function, &mut lists[..]) {
             (Function::Count, [list]) => one(Some(Item::number(Number::Integer(list.len() as i128)))),
             (Function::Value, [list]) if list.len() == 1 => one(list.pop()),

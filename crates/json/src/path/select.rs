@@ -5,7 +5,7 @@ use super::{AllLocated, Located};
 use crate::edit::Place;
 use crate::write::Dispute;
 use crate::{Budget, Error, Json};
-use smallvec::{smallvec, SmallVec};
+use smallvec::SmallVec;
 
 /// The evaluation of one path on one document.
 pub struct Search<'a, 'b> {
@@ -24,9 +24,9 @@ pub struct Found<'a> {
 }
 
 /// How values were reached: for each, the link of its parent and its rank there.
-pub type Trail = SmallVec<[(usize, u32); 8]>;
+pub type Trail = SmallVec<(usize, u32), 8>;
 
-type List<'a> = SmallVec<[Found<'a>; 1]>;
+type List<'a> = SmallVec<Found<'a>, 1>;
 
 /// The list that a segment makes.
 struct Next<'a, 't> {
@@ -87,7 +87,7 @@ impl<'a, 'b> Search<'a, 'b> {
         from: Json<'a>,
         trail: Option<&mut Trail>,
     ) -> Result<List<'a>, Error> {
-        let mut next = Next { list: smallvec![Found { value: from, link: 0 }], trail };
+        let mut next = Next { list: SmallVec::from([Found { value: from, link: 0 }]), trail };
         for segment in segments {
             if next.list.is_empty() {
                 break;

@@ -5,7 +5,7 @@ use crate::Arithmetic;
 use smallvec::SmallVec;
 use std::borrow::Cow;
 
-pub type Segments<'p> = SmallVec<[Segment<'p>; 4]>;
+pub type Segments<'p> = SmallVec<Segment<'p>, 4>;
 
 #[derive(Debug)]
 pub struct Segment<'p> {

@@ -754,8 +754,8 @@ impl<'a> Replies<'a> {
 
     /// Makes one reply of those to the parts of a command. `keys` are the cores of its keys.
     fn join(&mut self, how: Joined, keys: &[u8], out: &mut Reply) {
-        let mut cores: SmallVec<[u8; 8]> = SmallVec::new();
-        let mut parts: SmallVec<[(&Reply, Range<Mark>); 8]> = SmallVec::new();
+        let mut cores: SmallVec<u8, 8> = SmallVec::new();
+        let mut parts: SmallVec<(&Reply, Range<Mark>), 8> = SmallVec::new();
         let mut part_of = [0_u8; 64];
         for &core in keys {
             if !cores.contains(&core) {

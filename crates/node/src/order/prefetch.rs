@@ -66,7 +66,7 @@ pub fn replies(share: &Commands) {
 
 /// Prefetches the keys of the next commands of these shares, from [`Commands::prefetched`] on.
 pub fn keys<'a>(keyspace: &Keyspace, shares: impl Iterator<Item = &'a mut Commands>) {
-    let mut places: SmallVec<[(u16, Place); TOGETHER]> = SmallVec::new();
+    let mut places: SmallVec<(u16, Place), TOGETHER> = SmallVec::new();
     for share in shares.take(TOGETHER) {
         let (from, sections) = (share.prefetched, &share.sections);
         share.prefetched = share.pieces.len().min(from + TOGETHER - places.len());

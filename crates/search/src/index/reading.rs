@@ -7,12 +7,12 @@ use crate::limits::DOCUMENT_VALUES;
 use crate::text::{self, Language};
 use crate::value::{number_rank, parse_number};
 use json::{Json, Type};
-use smallvec::{smallvec, SmallVec};
+use smallvec::SmallVec;
 use std::borrow::Cow;
 use vectors::{BadVector, Space, Vector};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-pub type Strings<'a> = SmallVec<[Cow<'a, [u8]>; 1]>;
+pub type Strings<'a> = SmallVec<Cow<'a, [u8]>, 1>;
 
 /// The value of a field.
 pub enum Reading<'a> {
@@ -22,7 +22,7 @@ pub enum Reading<'a> {
     /// A text, and its hash.
     Text(Strings<'a>, u64),
     Tags(Strings<'a>),
-    Ranks(SmallVec<[u64; 2]>),
+    Ranks(SmallVec<u64, 2>),
     /// A vector, and its hash.
     Vector(Vector, u64),
 }
@@ -90,7 +90,7 @@ impl<'a> Reader<'a> {
         let old_hash = old.and_then(|old| old.ranks().next());
         let strings: Strings<'a> = match self.root {
             Root::Hash(hash, now_ms) => match hash.get(&field.path, now_ms) {
-                Some(item) => smallvec![item.to_bytes()],
+                Some(item) => SmallVec::from([item.to_bytes()]),
                 None => return Ok(Reading::Missing),
             },
             Root::Json(root) => {

@@ -142,8 +142,7 @@ impl Index {
         let old = self.table.get(number).filter(|_| has_record).map(|document| document.record());
         let mut olds = old.into_iter().flat_map(Record::sections).peekable();
         let mut news = new.into_iter().flat_map(Record::sections).peekable();
-        let (mut old_texts, mut new_texts) =
-            (SmallVec::<[Section; 8]>::new(), SmallVec::<[Section; 8]>::new());
+        let (mut old_texts, mut new_texts) = (SmallVec::<Section, 8>::new(), SmallVec::<Section, 8>::new());
         let mut work = 0;
         for (at, (column, field)) in self.columns.iter_mut().zip(&self.definition.fields).enumerate() {
             let before = olds.next_if(|(field, _)| *field == at).map(|(_, section)| section);
@@ -224,7 +223,7 @@ fn write_words(
 
 fn write_tags(draft: &mut Draft, tags: &mut Dictionary, field: &Field, strings: &Strings<'_>) {
     let Kind::Tag { separator, is_case_sensitive } = field.kind else { unreachable!("the field has tags") };
-    let mut terms = SmallVec::<[u32; 8]>::new();
+    let mut terms = SmallVec::<u32, 8>::new();
     let mut lowered = Vec::new();
     for mut tag in strings.iter().flat_map(|string| text::tags(string, separator)) {
         if tag.is_empty() && !field.index_empty {
@@ -248,7 +247,7 @@ fn difference<T: Ord + Copy>(
     new: impl Iterator<Item = T>,
     mut set: impl FnMut(T, bool),
 ) -> usize {
-    let mut items: SmallVec<[(T, bool); 32]> =
+    let mut items: SmallVec<(T, bool), 32> =
         old.map(|item| (item, false)).chain(new.map(|item| (item, true))).collect();
     items.sort_unstable();
     for equal in items.chunk_by(|a, b| a.0 == b.0) {

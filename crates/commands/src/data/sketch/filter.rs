@@ -53,7 +53,7 @@ pub(super) fn add_items<T: Filter>(
     let key = cx.key(args, 1);
     let (mut next, mut is_made) = (first, false);
     // The indexes of the items that were added, and why one was refused.
-    let (mut added, mut refusal) = (SmallVec::<[usize; 16]>::new(), None);
+    let (mut added, mut refusal) = (SmallVec::<usize, 16>::new(), None);
     // The node cannot be asked for room while the filter is open. So an item that needs room ends a round, and is tried again.
     let mut answer: Option<Outcome> = None;
     while next < args.len() {

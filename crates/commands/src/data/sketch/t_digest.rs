@@ -65,7 +65,7 @@ pub(super) fn add(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
     let add = |digest: &mut TDigest| {
         let values = args.from(2).iter().map(|text| parse_score(text).filter(|value| value.is_finite()));
-        let values: SmallVec<[f64; 8]> =
+        let values: SmallVec<f64, 8> =
             values.collect::<Option<_>>().ok_or_else(CommandError::bad_observation)?;
         digest.add(&values)?;
         Ok(true)

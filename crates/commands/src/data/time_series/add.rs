@@ -101,7 +101,7 @@ struct Done {
 fn log<'a>(cx: &mut Exec, words: impl IntoIterator<Item = &'a [u8]>, has_compacted: bool) {
     if cx.effects.wanted {
         let words = words.into_iter().chain(has_compacted.then_some(NO_COMPACTION.as_bytes()));
-        cx.log(&smallvec::SmallVec::<[&[u8]; 8]>::from_iter(words));
+        cx.log(&smallvec::SmallVec::<&[u8], 8>::from_iter(words));
     }
 }
 

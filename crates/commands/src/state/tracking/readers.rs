@@ -10,7 +10,7 @@ use std::sync::{Arc, Weak};
 type Reader = (u64, Weak<Tracker>);
 
 #[derive(Debug, Default)]
-pub(super) struct Readers(SmallVec<[Reader; 1]>);
+pub(super) struct Readers(SmallVec<Reader, 1>);
 
 impl Readers {
     /// Returns the number of readers, with those that are gone and not forgotten yet.

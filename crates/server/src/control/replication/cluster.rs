@@ -105,7 +105,9 @@ impl Replication {
             ..Default::default()
         };
         state.is_loading = position.is_some() && self.loading.is_under_way();
-        let Some(primary) = &up.primary else { return cluster::Replication { offset, stopped_before, ..state } };
+        let Some(primary) = &up.primary else {
+            return cluster::Replication { offset, stopped_before, ..state };
+        };
         if let Some(offset) = up.standing.rank(offset, self.loading.has_whole_data()) {
             let facts = primary.facts(0);
             (state.offset, state.last_heard_ms, state.primary) = (offset, facts.data_as_of_ms(), facts.id);
