@@ -4,7 +4,7 @@
 //! else the machine does. This one is exact, but leaves out the network, whose part does not grow with values.
 
 use node::{ConnId, Core, FromControl, Now, Output, Setup, ToAdmin, ToControl};
-use rustix::time::{clock_gettime, ClockId};
+use rustix::time::{ClockId, clock_gettime};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Draws the ratios of `compare` as a bar chart in SVG.
 
-use crate::rounds::geometric_mean;
 use crate::Outcome;
+use crate::rounds::geometric_mean;
 use std::path::PathBuf;
 
 const WIDTH: f64 = 760.0;

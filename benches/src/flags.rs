@@ -4,7 +4,7 @@
 //! those of [`Tables`].
 
 use crate::measurements::{Measurement, TYPES};
-use crate::options::{bound, Bound};
+use crate::options::{Bound, bound};
 use clap::{Parser, Subcommand};
 use std::iter::once;
 use std::path::PathBuf;

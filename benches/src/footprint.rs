@@ -8,14 +8,14 @@
 
 use crate::memory::anonymous;
 use crate::servers::connect;
-use crate::{demand, Outcome};
+use crate::{Outcome, demand};
 use commands::write_command;
 use ringslot_tests::client::Client;
-use ringslot_tests::reply::{quoted, Value};
+use ringslot_tests::reply::{Value, quoted};
 use ringslot_tests::server::{Server, Setup};
 use std::collections::VecDeque;
 use std::fmt::Display;
-use std::thread::{self, sleep, JoinHandle};
+use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 use workloads::realistic::Command;
 

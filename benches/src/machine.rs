@@ -1,6 +1,6 @@
 //! Describes this machine and its processes, and divides its processors between a server and the load generators.
 
-use nix::sched::{sched_getaffinity, sched_setaffinity, CpuSet};
+use nix::sched::{CpuSet, sched_getaffinity, sched_setaffinity};
 use nix::unistd::Pid;
 use std::collections::BTreeMap;
 use std::fs::read_to_string;

@@ -51,7 +51,7 @@ mod persistence {
     pub mod starts;
 }
 
-use crate::{chart, train, Outcome};
+use crate::{Outcome, chart, train};
 pub use cost::types::TYPES;
 
 /// Measurements of Ringslot beside Redis and Valkey

@@ -1,6 +1,6 @@
 //! The kinds of options that several measurements have.
 
-use crate::{demand, Outcome};
+use crate::{Outcome, demand};
 use clap::builder::PossibleValuesParser;
 
 /// Parses a whole number above 0.

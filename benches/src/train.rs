@@ -4,11 +4,11 @@
 //! some user belongs here. The loads are counted in operations, so a busy machine gives much the same profile as an idle one.
 //! Each server is shut down in order, because a process writes its profile when it exits.
 
-use crate::clients::loads::{named, Load, LOADS};
+use crate::clients::loads::{LOADS, Load, named};
 use crate::clients::redis_benchmark::Target;
 use crate::machine::Placement;
 use crate::servers::{ask, connect, replica, send_all, setup, wait_for, with_aof};
-use crate::{programs, Outcome};
+use crate::{Outcome, programs};
 use ringslot_tests::nodes::own_all_slots;
 use ringslot_tests::server::{Server, Setup, Stopped};
 use ringslot_tests::values::args;

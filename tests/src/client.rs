@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 
 use crate::certificates::Credentials;
-use crate::reply::{encode, quoted, Framer, Malformed, Value};
+use crate::reply::{Framer, Malformed, Value, encode, quoted};
 
 /// How long a reply may take, unless a test sets another deadline.
 pub const REPLY_DEADLINE: Duration = Duration::from_secs(20);
@@ -100,7 +100,7 @@ impl Client {
                 Stream::Tcp(stream)
             }
             Address::Tls(port, credentials) => {
-                return Client::connect_tls(*port, Arc::new(credentials.config(rustls::ALL_VERSIONS)))
+                return Client::connect_tls(*port, Arc::new(credentials.config(rustls::ALL_VERSIONS)));
             }
             Address::Unix(path) => Stream::Unix(UnixStream::connect(path)?),
         };
@@ -207,7 +207,7 @@ impl Client {
                 Ok(0) => return Err(ClientError::Closed(self.received[self.taken..].to_vec())),
                 Ok(_) => {}
                 Err(ClientError::Timeout(_)) => {
-                    return Err(ClientError::Timeout(self.received[self.taken..].to_vec()))
+                    return Err(ClientError::Timeout(self.received[self.taken..].to_vec()));
                 }
                 Err(other) => return Err(other),
             }
@@ -230,7 +230,7 @@ impl Client {
                 }
                 Ok(_) => {}
                 Err(ClientError::Timeout(_)) => {
-                    return Err(ClientError::Timeout(self.received[self.taken..].to_vec()))
+                    return Err(ClientError::Timeout(self.received[self.taken..].to_vec()));
                 }
                 Err(other) => return Err(other),
             }

@@ -3,7 +3,7 @@
 //! Replies have to be equal byte for byte, unless a part of them cannot be equal: a time, an id, or an order that comes
 //! from a hash table. Then a case names a mask, which ignores exactly that part.
 
-use crate::reply::{quoted, Value};
+use crate::reply::{Value, quoted};
 
 /// How a subject's reply is compared with the reference's.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
 
 use crate::client::Client;
-use crate::reply::{encode, Value};
+use crate::reply::{Value, encode};
 
 /// How many redirections a command may get. A slot is being moved for some milliseconds for each of its keys.
 const TRIES: usize = 10_000;

@@ -24,7 +24,7 @@ mod writer;
 use crate::random::Random;
 use crate::reply::Value;
 use crate::server::Setup;
-use account::{find_survivors, Form, Survivors, Write};
+use account::{Form, Survivors, Write, find_survivors};
 use data::{Change, Data, Entry, Span};
 use node::{Node, Place};
 use power::cut_power;
@@ -34,7 +34,7 @@ use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use writer::{write_until_end, Flushes, History};
+use writer::{Flushes, History, write_until_end};
 
 /// How old a write may be that a power cut loses with `appendfsync everysec`, milliseconds. An fsync may take long on a busy
 /// machine.
@@ -387,12 +387,12 @@ fn check_order(all: &[(&Vec<Write>, Survivors)]) -> Result<(), String> {
     });
     let lost = lost.min_by_key(|(at, ..)| *at);
     let kept = kept.max_by_key(|(at, ..)| *at);
-    if let (Some((lost_ms, lost_db, lost)), Some((kept_ms, kept_db, kept))) = (lost, kept) {
-        if lost_ms < kept_ms {
-            return Err(format!(
-                "a write is missing in database {lost_db} and a later one is there in {kept_db}:\n  {lost}\n  {kept}"
-            ));
-        }
+    if let (Some((lost_ms, lost_db, lost)), Some((kept_ms, kept_db, kept))) = (lost, kept)
+        && lost_ms < kept_ms
+    {
+        return Err(format!(
+            "a write is missing in database {lost_db} and a later one is there in {kept_db}:\n  {lost}\n  {kept}"
+        ));
     }
     let flushes = |writes: &[Write]| writes.iter().filter(|write| write.form == Form::Flush).count();
     let least = all.iter().map(|(writes, survivors)| flushes(&writes[..survivors.least])).max();

@@ -18,10 +18,10 @@ use std::time::{Duration, Instant};
 use crate::client::ClientError;
 use crate::compare::Mask;
 use crate::exceptions;
-use crate::generator::{Generator, Group, Step, CONNECTIONS, SETTINGS};
-use crate::pair::{show_arg, show_args, Both, Pair, Report};
+use crate::generator::{CONNECTIONS, Generator, Group, SETTINGS, Step};
+use crate::pair::{Both, Pair, Report, show_arg, show_args};
 use crate::program::Program;
-use crate::reply::{encode, quoted, Value};
+use crate::reply::{Value, encode, quoted};
 use crate::script::Script;
 use crate::shrink::shrink;
 

@@ -59,7 +59,8 @@ pub const DIFFERENCES: &[Difference] = &[
                 key.starts_with(name)
             };
             let older: &[u8] = if of(b"s") { b"hashtable" } else { b"quicklist" };
-            if is(args, "OBJECT") && *reference == Value::Bulk(older.to_vec()) && subject.text() == "listpack" {
+            if is(args, "OBJECT") && *reference == Value::Bulk(older.to_vec()) && subject.text() == "listpack"
+            {
                 *reference = subject.clone();
             }
         },
@@ -149,7 +150,8 @@ pub const DIFFERENCES: &[Difference] = &[
         ended_by: None,
         level: |args, subject, reference| {
             let sorted = args.last().is_some_and(|key| key.ends_with(b"zsort"));
-            if sorted && is(args, "OBJECT") && subject.text() == "listpack" && reference.text() == "skiplist" {
+            if sorted && is(args, "OBJECT") && subject.text() == "listpack" && reference.text() == "skiplist"
+            {
                 *reference = subject.clone();
             }
         },
@@ -160,8 +162,7 @@ pub const DIFFERENCES: &[Difference] = &[
 pub const OF_REDIS_8: &[Difference] = &[
     Difference {
         name: "unknown progress",
-        why:
-            "Redis 8 forgets how far a group has read when its last entry is deleted; Redis 7.2 and we do not",
+        why: "Redis 8 forgets how far a group has read when its last entry is deleted; Redis 7.2 and we do not",
         ended_by: None,
         level: |args, subject, reference| {
             if is(args, "XINFO") && lacks_progress(reference) {
@@ -176,8 +177,7 @@ pub const OF_REDIS_8: &[Difference] = &[
         why: "the commands for the expiry of fields have Valkey's errors",
         ended_by: None,
         level: |args, subject, reference| {
-            let names =
-                "HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT HTTL HPTTL HEXPIRETIME HPEXPIRETIME HPERSIST HGETDEL \
+            let names = "HEXPIRE HPEXPIRE HEXPIREAT HPEXPIREAT HTTL HPTTL HEXPIRETIME HPEXPIRETIME HPERSIST HGETDEL \
                          HGETEX HSETEX";
             if subject.is_error() && reference.is_error() && names.split(' ').any(|name| is(args, name)) {
                 *reference = subject.clone();

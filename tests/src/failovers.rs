@@ -23,7 +23,7 @@ pub mod queue;
 use crate::random::Random;
 use crate::{process, wait};
 use clerk::{Account, Clerk, Closer, TAGS};
-use cluster::{call, shows, state_of_move, Cluster, Shard, BOTH_IN_SYNC, NODES};
+use cluster::{BOTH_IN_SYNC, Cluster, NODES, Shard, call, shows, state_of_move};
 use history_check::Verdict;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use crate::certificates::Credentials;
 use crate::client::REPLY_DEADLINE;
-use crate::server::{free_port, Server, Setup};
+use crate::server::{Server, Setup, free_port};
 use base64::Engine;
 use rustls::{ClientConnection, StreamOwned};
 use std::io::{self, BufRead, BufReader, Read, Write};

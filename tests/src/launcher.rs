@@ -14,7 +14,7 @@ use crate::client::{Address, Client};
 use crate::nodes;
 use crate::process;
 use crate::program::{Kind, Program};
-use crate::server::{Server, Setup, STOP_DEADLINE};
+use crate::server::{STOP_DEADLINE, Server, Setup};
 use crate::wait;
 
 /// How long the cluster may take until all nodes are ok.

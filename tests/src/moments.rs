@@ -22,8 +22,8 @@ use std::fmt;
 use std::sync::Mutex;
 use std::time::Duration;
 
-pub use events::{Event, EVENTS};
-pub use jobs::{Job, JOBS};
+pub use events::{EVENTS, Event};
+pub use jobs::{JOBS, Job};
 
 use crate::wait;
 use events::Layout;

@@ -192,11 +192,7 @@ pub fn add_replica(replica: &Server, primary: &Server) {
 pub fn await_synchronization(replica: &Server) {
     wait::until_ok("the replica has synchronized", AGREE, || {
         let info = replica.client().call(&["INFO", "replication"]).text();
-        if info.contains("master_link_status:up") {
-            Ok(())
-        } else {
-            Err(info)
-        }
+        if info.contains("master_link_status:up") { Ok(()) } else { Err(info) }
     });
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use crate::client::Client;
 use crate::nodes::{self, AGREE};
-use crate::server::{free_port, Server, Setup};
+use crate::server::{Server, Setup, free_port};
 use crate::wait;
 
 /// A manual failover is called off after five seconds, and the manual says to ask again.

@@ -1,6 +1,6 @@
 //! The command lines of the test programs.
 
-use std::env::{args, Args};
+use std::env::{Args, args};
 use std::iter::Skip;
 
 /// Returns the parsed options of this process. If `parse` fails, prints the reason and the usage, and ends the process

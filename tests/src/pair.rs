@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::client::{Address, Client, ClientError};
-use crate::compare::{compare, same_value, Mask};
+use crate::compare::{Mask, compare, same_value};
 use crate::exceptions;
 use crate::nodes;
 use crate::one_address::Shard;
 use crate::program::Program;
-use crate::reply::{quoted, Value};
+use crate::reply::{Value, quoted};
 use crate::script::{Action, Script, Section, Step};
 use crate::server::{Server, Setup};
 

@@ -5,9 +5,9 @@ use std::process::{Child, ExitStatus};
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
-use rustix::event::{poll, PollFd, PollFlags, Timespec};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{
-    getrlimit, kill_process, pidfd_open, setrlimit, Pid, PidfdFlags, Resource, Rlimit, Signal,
+    Pid, PidfdFlags, Resource, Rlimit, Signal, getrlimit, kill_process, pidfd_open, setrlimit,
 };
 
 /// Returns the resident memory of a process in bytes.

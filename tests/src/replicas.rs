@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crate::client::Client;
 use crate::program::Program;
-use crate::reply::{quoted, Value};
+use crate::reply::{Value, quoted};
 use crate::server::{Server, Setup};
 use crate::wait;
 

@@ -8,7 +8,7 @@ use std::process::{Child, Command};
 use std::time::Duration;
 
 use crate::program::installed_program;
-use crate::server::{free_port, TempDir};
+use crate::server::{TempDir, free_port};
 use crate::wait;
 
 const KEY: &str = "test-key";

@@ -121,10 +121,10 @@ impl Script {
         }
         for section in &script.sections {
             for step in &section.steps {
-                if let Action::Command { check: Check::Version { name, expected }, .. } = &step.action {
-                    if expected.iter().all(Vec::is_empty) {
-                        return Err(format!("line {}: difference {name} without => line", step.line));
-                    }
+                if let Action::Command { check: Check::Version { name, expected }, .. } = &step.action
+                    && expected.iter().all(Vec::is_empty)
+                {
+                    return Err(format!("line {}: difference {name} without => line", step.line));
                 }
             }
         }

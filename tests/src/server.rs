@@ -18,8 +18,8 @@ use std::fs::{self, File};
 use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use crate::active_cores;
@@ -45,15 +45,24 @@ const PORT_ATTEMPTS: usize = 5;
 #[derive(Debug)]
 pub struct TempDir(PathBuf);
 
+/// The directory that has each [`TempDir`], in place of the system's.
+static PARENT: std::sync::OnceLock<PathBuf> = std::sync::OnceLock::new();
+
 impl TempDir {
     /// Makes a new empty directory.
     pub fn new(name: &str) -> TempDir {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let path = std::env::temp_dir().join(format!("ringslot-{name}-{}-{number}", std::process::id()));
+        let parent = PARENT.get().cloned().unwrap_or_else(std::env::temp_dir);
+        let path = parent.join(format!("ringslot-{name}-{}-{number}", std::process::id()));
         let _ = fs::remove_dir_all(&path);
         fs::create_dir_all(&path).unwrap_or_else(|e| panic!("create {}: {e}", path.display()));
         TempDir(path)
+    }
+
+    /// Has all later directories of this process made in this one.
+    pub fn hold_all_others(&self) {
+        PARENT.set(self.0.clone()).expect("one directory holds the others");
     }
 
     /// Returns the path of the directory.

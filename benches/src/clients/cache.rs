@@ -3,11 +3,11 @@
 use crate::servers::PATIENCE;
 use commands::write_command;
 use ringslot_tests::random::Random;
-use ringslot_tests::reply::{encode, quoted, Framer};
+use ringslot_tests::reply::{Framer, encode, quoted};
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use workloads::realistic::{Command, DataSet};
 use workloads::Zipf;
+use workloads::realistic::{Command, DataSet};
 
 /// The contents that a cache can have, for options.
 pub const CONTENTS: &str = "sessions,api";
@@ -56,7 +56,7 @@ impl Cache {
     }
 
     /// Returns the numbers of keys that are drawn by Zipf's law, without end.
-    pub fn draw(&self, exponent: f64) -> impl Iterator<Item = usize> {
+    pub fn draw(&self, exponent: f64) -> impl Iterator<Item = usize> + use<> {
         let (zipf, mut random) = (Zipf::new(exponent, self.first.len()), Random::new(7));
         std::iter::repeat_with(move || zipf.rank(random.next_u64()))
     }

@@ -13,7 +13,7 @@
 use crate::servers::PATIENCE;
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::quoted;
-use rustix::event::{poll, PollFd, PollFlags, Timespec};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -15,7 +15,7 @@ use crate::table::ms;
 use ringslot_tests::server::Server;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::sync::mpsc::{channel, Receiver};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 /// The name of the thread that serves clients on a server of one core.

@@ -1,11 +1,11 @@
 //! Runs redis-benchmark against a server of its own.
 
 use crate::clients::loads::Load;
-use crate::machine::{pinned, Placement};
+use crate::machine::{Placement, pinned};
 use crate::servers::{self, connect, cpu_us_of, send_all, set, with_aof};
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::process::wait_end;
-use ringslot_tests::server::{free_port, Server, Setup};
+use ringslot_tests::server::{Server, Setup, free_port};
 use std::io::read_to_string;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;

@@ -61,7 +61,7 @@ impl Catalog {
     }
 
     /// Returns the indexes of the entries in the category with this name, or `None` if there is no such category.
-    pub(crate) fn members(&self, category: &[u8]) -> Option<impl Iterator<Item = usize> + '_> {
+    pub(crate) fn members(&self, category: &[u8]) -> Option<impl Iterator<Item = usize> + use<'_>> {
         let &(_, bit) =
             self.categories.iter().find(|(name, _)| category.eq_ignore_ascii_case(name.as_bytes()))?;
         Some((0..self.entries.len()).filter(move |&index| self.entries[index].categories & bit != 0))

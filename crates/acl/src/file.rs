@@ -2,7 +2,7 @@
 //!
 //! Single spaces separate the rules, and nothing is quoted. Lines that begin with `#` are comments.
 
-use crate::{BadRule, Context, Filed, User, Users, DEFAULT};
+use crate::{BadRule, Context, DEFAULT, Filed, User, Users};
 use syntax::lines;
 
 /// Errors of one file that are told. A file of another kind has one in each line.

@@ -29,12 +29,12 @@ mod users;
 pub use catalog::{Catalog, Entry};
 pub use check::{Access, Call, Databases, Reason, Refusal};
 pub use error::{BadRule, Problem};
-pub use file::{is_unmarked, read_file, write_file, FileErrors};
+pub use file::{FileErrors, is_unmarked, read_file, write_file};
 pub use reload::Filed;
 pub use renames::{Name, RenameError, Renames};
 pub use selector::Selector;
 pub use user::{Context, User};
-pub use users::{UserId, Users, DEFAULT};
+pub use users::{DEFAULT, UserId, Users};
 
 #[cfg(test)]
 mod tests;

@@ -21,7 +21,7 @@
 //!    and looks for no cluster. So an anonymous client must not make it forget other nodes either.
 
 use crate::sharing::{Book, Entry, Ledger, Message, USER};
-use crate::{User, DEFAULT};
+use crate::{DEFAULT, User};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

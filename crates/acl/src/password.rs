@@ -25,7 +25,7 @@ impl Hash {
         if text.len() != 2 * hash.len() {
             return Err(Problem::BadHash);
         }
-        for (byte, pair) in hash.iter_mut().zip(text.chunks_exact(2)) {
+        for (byte, pair) in hash.iter_mut().zip(text.as_chunks::<2>().0) {
             *byte = digit(pair[0])? << 4 | digit(pair[1])?;
         }
         Ok(Hash(hash))

@@ -7,7 +7,7 @@
 //!    removed, `off`, or a deletion. Another node's file cannot know of them.
 //! 3. In all else the file holds, as in Redis. Each user whose passwords change has a line in the log.
 
-use crate::{Problem, User, Users, DEFAULT};
+use crate::{DEFAULT, Problem, User, Users};
 
 /// The users of an ACL file.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -289,13 +289,9 @@ impl Selector {
         }
         rules.extend(self.channels.is_some().then(|| b"resetchannels".to_vec()));
         rules.extend(self.channel_rules());
-        rules.extend(self.database_rule().map(|rule| {
-            if rule.is_empty() {
-                b"resetdbs".to_vec()
-            } else {
-                rule.into()
-            }
-        }));
+        rules.extend(
+            self.database_rule().map(|rule| if rule.is_empty() { b"resetdbs".to_vec() } else { rule.into() }),
+        );
         rules.extend(self.command_rules());
         rules
     }

@@ -1,7 +1,7 @@
 //! Rules, files and sharing. The integration tests compare rules and checks with Redis and Valkey.
 
 use crate::sharing::{self, Book, Change, Damaged, Ledger, Message, Sharing};
-use crate::{read_file, write_file, Catalog, Context, Entry, Problem, User, UserId, Users};
+use crate::{Catalog, Context, Entry, Problem, User, UserId, Users, read_file, write_file};
 use std::sync::{Arc, LazyLock};
 
 pub(crate) fn context() -> Context<'static> {

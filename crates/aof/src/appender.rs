@@ -13,8 +13,8 @@
 //! 4. If the AOF has been complete before, clients rely on it: with `appendfsync always` their writes wait for the first
 //!    base, and they may not write if that fails.
 
-use crate::buffer::{leftovers, Buffer, Record};
 use crate::Rewrites;
+use crate::buffer::{Buffer, Record, leftovers};
 use replication::{AofProgress, Appended, Durability, Position, ReplicationId};
 use std::collections::VecDeque;
 use std::path::PathBuf;

@@ -53,7 +53,7 @@ mod zeros;
 
 pub use appender::{Appender, Batch, Covered};
 pub use buffer::Record;
-pub use check::{blank, Check, FileReport, Read, Repair, Valid};
+pub use check::{Check, FileReport, Read, Repair, Valid, blank};
 pub use found::Found;
 pub use manifest::Manifest;
 pub use reader::{Piece, Reader};

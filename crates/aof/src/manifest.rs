@@ -175,7 +175,7 @@ impl Manifest {
             return Err(Reason::Format);
         }
         let (mut name, mut sequence, mut kind) = (None, None, None);
-        for pair in words.chunks_exact(2) {
+        for pair in words.as_chunks::<2>().0 {
             let (key, value) = (&pair[0], &pair[1]);
             if key.eq_ignore_ascii_case(b"file") {
                 name = Some(file_name(value)?);

@@ -3,8 +3,8 @@
 //! The reader of RDB files says in which piece the file ends, and not where in it. So a second reader follows one piece
 //! behind, and gets the last piece byte by byte.
 
-use rdb::file::{FileReader, Piece};
 use rdb::Corrupt;
+use rdb::file::{FileReader, Piece};
 
 /// How RDB files begin.
 const MAGICS: [&[u8]; 2] = [b"REDIS", b"VALKEY"];

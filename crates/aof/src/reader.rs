@@ -20,10 +20,10 @@
 //! 5. At most one unit or frame is kept in memory, and no more of it than has come. A frame whose length is wrong
 //!    is noticed where its commands end.
 
-use crate::frames::{is_misnamed, parse_id, Frame, FRAME_LINE};
-use crate::preamble::{is_rdb, Preamble};
+use crate::frames::{FRAME_LINE, Frame, is_misnamed, parse_id};
+use crate::preamble::{Preamble, is_rdb};
 use crate::search::Search;
-use crate::units::{comment, Units};
+use crate::units::{Units, comment};
 use crate::zeros::Zeros;
 use crate::{Damage, Found, Survey};
 use replication::ReplicationId;

@@ -13,8 +13,8 @@
 //! Frames that lie inside of another whole frame are part of a value, and do not count. If the frame around them is
 //! damaged, they can count: then a torn tail may be taken for a hole, and never a hole for a torn tail.
 
-use crate::frames::{Frame, FRAME_LINE};
 use crate::Intact;
+use crate::frames::{FRAME_LINE, Frame};
 use memchr::memmem;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

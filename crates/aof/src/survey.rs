@@ -66,7 +66,9 @@ pub enum TornTail {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Data is damaged that had been safe, or in a way that no crash explains.
-    #[error("Bad file format: at offset {at} there is {found}. {after} bytes follow, {valid_after} of them with valid checksums")]
+    #[error(
+        "Bad file format: at offset {at} there is {found}. {after} bytes follow, {valid_after} of them with valid checksums"
+    )]
     Hole {
         /// Where the damage begins.
         at: u64,
@@ -90,7 +92,9 @@ pub enum Refusal {
         after: u64,
     },
     /// The end of the file is torn, and the operator wants to know.
-    #[error("Unexpected end of file: at offset {at} there is {found}, and {after} bytes follow. You can set the 'aof-load-truncated' configuration option to yes and restart the server")]
+    #[error(
+        "Unexpected end of file: at offset {at} there is {found}, and {after} bytes follow. You can set the 'aof-load-truncated' configuration option to yes and restart the server"
+    )]
     Truncated {
         /// Where the torn tail begins.
         at: u64,

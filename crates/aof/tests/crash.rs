@@ -1,7 +1,7 @@
 //! What a crash or a bad disk does to our files, at random.
 
 use crate::support::{check, read};
-use aof::{frames, TornTail};
+use aof::{TornTail, frames};
 use proptest::prelude::*;
 use replication::ReplicationId;
 

@@ -451,7 +451,7 @@ impl Applier {
             Some(_) => self.push_to_unit(args),
             None if is(b"multi") => self.unit = Some(Unit::default()),
             None if !self.window.is_empty() && (is(b"replconf") || migration::Step::is_one(args)) => {
-                return Taken::No
+                return Taken::No;
             }
             None if is(b"replconf") => {
                 if args.try_get(1).is_some_and(|word| word.eq_ignore_ascii_case(b"getack")) {

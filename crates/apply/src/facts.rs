@@ -42,7 +42,7 @@ impl Facts {
                 match reader.next_piece() {
                     Ok(Some(Piece::Rdb(rdb::file::Piece::Aux { name, value }))) => facts.note(&name, &value),
                     Ok(Some(Piece::Native(native_snapshot::Piece::Facts(native)))) => {
-                        return Ok(native.into())
+                        return Ok(native.into());
                     }
                     Ok(None) => break,
                     Ok(Some(_)) | Err(_) => return Ok(facts),

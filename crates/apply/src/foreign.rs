@@ -21,7 +21,7 @@ pub use abilities::{Abilities, Lack};
 pub use stops::{Admission, Stops};
 
 use rdb::Newer;
-use resp::{Batch, Limits, Partial, State, MAX_OFFSET};
+use resp::{Batch, Limits, MAX_OFFSET, Partial, State};
 
 /// How many commands are parsed at once.
 const AT_ONCE: usize = 4096;

@@ -6,7 +6,7 @@
 
 use commands::table::Trait;
 use commands::{Run, Table};
-use resp::{for_each_command, format_integer, parse_integer, write_command, Args};
+use resp::{Args, for_each_command, format_integer, parse_integer, write_command};
 use slot::SlotSet;
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! A replica applies a stream: in order where order can be seen, whole where it must be, and to the byte.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use apply::applier::{Applier, Rules, Step};
 use commands::facts::ActiveCores;
 use node::{FromControl, Ran, Random, ToControl, ToReplication};

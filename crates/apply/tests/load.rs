@@ -2,9 +2,9 @@
 //! cases.
 
 use crate::harness::{self, Node};
+use apply::FileWriter;
 use apply::joiner::Joiner;
 use apply::load::{Facts, Loader};
-use apply::FileWriter;
 use node::{Cut, FromControl, KeysHere, LoadError, Random, SnapshotFormat, ToControl, ToReplication};
 use rdb::file::{EntryWriter, Origin, Usage};
 use rdb::{Corrupt, ValueRef};
@@ -363,11 +363,7 @@ fn a_load_takes_no_answer_of_another_one_and_is_abandoned_once() {
     node.control(core, FromControl::Load(Box::new(part)));
     node.settle();
     let loaded = |(_, told)| {
-        if let ToControl::Replication(ToReplication::Loaded(loaded)) = told {
-            Some(loaded)
-        } else {
-            None
-        }
+        if let ToControl::Replication(ToReplication::Loaded(loaded)) = told { Some(loaded) } else { None }
     };
     later.handle_loaded(node.told.drain(..).find_map(loaded).expect("an answer")).expect("it is passed over");
     assert!(!later.is_over());

@@ -1,7 +1,7 @@
 //! Streams that few primaries send: imports of slots, renamed commands, the commands of Valkey, and faults at awkward moments.
 
 use crate::apply::{rules, work, write};
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use apply::applier::{Applier, Step};
 use commands::Product;
 use node::{Errand, Ran};

@@ -1,11 +1,11 @@
 //! A snapshot is the keys as they were at its cut, whatever commands do meanwhile; with the log behind the cut it
 //! gives the keys as they are.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use apply::applier::{Applier, Rules};
 use apply::joiner::Joiner;
-use commands::dump::value::{limits, to_store};
 use commands::TypeLimits;
+use commands::dump::value::{limits, to_store};
 use keyspace::{AccessClock, OwnedRecord};
 use node::{
     Cut, FromControl, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, ToControl,
@@ -51,11 +51,7 @@ fn random_command(node: &mut Node, random: &mut Random) {
 fn parts(node: &mut Node) -> Vec<SnapshotPart> {
     let told = std::mem::take(&mut node.told).into_iter();
     told.filter_map(|(_, told)| {
-        if let ToControl::Replication(ToReplication::Snapshot(part)) = told {
-            Some(part)
-        } else {
-            None
-        }
+        if let ToControl::Replication(ToReplication::Snapshot(part)) = told { Some(part) } else { None }
     })
     .collect()
 }

@@ -95,7 +95,7 @@ impl Array {
     }
 
     /// Returns the indexes that the last `count` inserts have used if the array is a ring: ranges, the older one first.
-    pub fn last_places(&self, count: u64) -> impl DoubleEndedIterator<Item = RangeInclusive<u64>> {
+    pub fn last_places(&self, count: u64) -> impl DoubleEndedIterator<Item = RangeInclusive<u64>> + use<> {
         let (count, length) = (count.min(self.count), self.length());
         let end = if self.cursor == 0 { length } else { self.cursor };
         let wrapped = count.saturating_sub(end);

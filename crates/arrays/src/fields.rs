@@ -7,7 +7,7 @@
 //! 1. A gap is the number of empty indexes before the element, modulo 2^64. So the fields do not show where chunks end.
 //! 2. The number of a field holds the place of its chunk and the offset of its entry, so it is found without a search.
 
-use crate::directory::{Place, GROUP_MAX};
+use crate::directory::{GROUP_MAX, Place};
 use crate::{Array, Item, LAST_INDEX};
 use datatypes::extension::{Extension, Field, Format, Invalid, Kind, Loaded, ReadField, Unfinished, Value};
 use datatypes::footprint::allocated;

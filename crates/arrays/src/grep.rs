@@ -5,9 +5,9 @@
 
 use crate::ere;
 use memchr::memmem::Finder;
+use regex_automata::Input;
 use regex_automata::hybrid::dfa::{Cache, DFA};
 use regex_automata::nfa::thompson::{Compiler, Config, WhichCaptures};
-use regex_automata::Input;
 use syntax::glob;
 
 /// The most predicates of a command, as in Redis.

@@ -3,7 +3,7 @@
 //! Redis keeps an element as a double if that prints as the same text, and if the last two bits of the double are zero. This shows in
 //! RDB, and in the last digits of sums: such an element counts as its double, and any other as a `long double`.
 
-use crate::{grisu, Item};
+use crate::{Item, grisu};
 use datatypes::sorted_set::{format_score, format_score_digits, parse_score};
 use datatypes::{Decimal, LongDouble};
 

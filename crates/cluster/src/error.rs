@@ -125,7 +125,9 @@ pub enum ClusterError {
     )]
     SyncIsWanted,
     /// SYNC OFF was sent to a node that does not lead.
-    #[error("CLUSTER SYNC OFF needs the primary that serves the shard. If most voters are lost for good, add FORCE")]
+    #[error(
+        "CLUSTER SYNC OFF needs the primary that serves the shard. If most voters are lost for good, add FORCE"
+    )]
     SyncOffWithoutLeading,
     /// SYNC OFF was sent while the record has a hand-over, or is about to.
     #[error("Sync commit cannot end while slots move to or from this shard")]

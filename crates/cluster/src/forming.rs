@@ -35,7 +35,7 @@ use discovery::Discovery;
 use founding::Offer;
 use growth::Growth;
 use joining::Picture;
-use slot::{Slot, SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot, SlotSet};
 use status::Stage;
 use std::collections::{BTreeMap, VecDeque};
 

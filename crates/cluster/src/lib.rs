@@ -73,13 +73,13 @@ pub use forming::balance;
 pub use machine::Cluster;
 pub use membership::links::{LinkEnd, LinkId};
 pub use moves::exports::Handover;
-pub use moves::imports::{ImportError, Takeover, LEASE_MS};
+pub use moves::imports::{ImportError, LEASE_MS, Takeover};
 pub use moves::notices::{SlotMove, SlotNotice};
 pub use moves::open_slots::SlotState;
 pub use node_id::{NodeId, ShardId};
 pub use operator::listing::ListedNode;
 pub use operator::views::{
-    Direction, Lines, LinkView, NodeHealth, NodeView, ShardNodeView, ShardView, SlotRangeView, HELP,
+    Direction, HELP, Lines, LinkView, NodeHealth, NodeView, ShardNodeView, ShardView, SlotRangeView,
 };
 pub use output::{LogLevel, Output};
 pub use ownership::routing::{ClusterState, RoutingMap, RoutingNode, UNASSIGNED};

@@ -31,9 +31,9 @@ use crate::failover::sick_primary::SickPrimary;
 use crate::failover::stale::StaleReplicas;
 use crate::failover::stopped::StoppedReplicas;
 use crate::failover::succession::Succession;
+use crate::forming::Forming;
 use crate::forming::discovery::Discovery;
 use crate::forming::spread::Spread;
-use crate::forming::Forming;
 use crate::membership::crashes::Crashes;
 use crate::membership::health::Evaluation;
 use crate::membership::links::{Link, Links, MAX_STRANGER_MESSAGE};
@@ -51,7 +51,7 @@ use crate::rng::Rng;
 use crate::storage::disk::Saves;
 use crate::sync::SyncCommit;
 use crate::voters::Voters;
-use crate::wire::codec::{kind, kind_of, Body};
+use crate::wire::codec::{Body, kind, kind_of};
 use crate::wire::protocols::ModuleMessage;
 use crate::wire::text;
 use crate::{LinkEnd, LinkId, LogLevel, Output, Settings, ShardId};
@@ -641,10 +641,10 @@ impl Cluster {
 
     /// Notes that a replica has left this primary. A primary without replicas gets none by migration (section 10).
     pub(crate) fn note_replica_left(&mut self, primary: NodeKey) {
-        if self.nodes.replicas_of(primary).next().is_none() {
-            if let Some(primary) = self.nodes.get_mut(primary) {
-                primary.migrate_to = false;
-            }
+        if self.nodes.replicas_of(primary).next().is_none()
+            && let Some(primary) = self.nodes.get_mut(primary)
+        {
+            primary.migrate_to = false;
         }
     }
 

@@ -193,20 +193,12 @@ impl Settings {
 
     /// Returns the client port that we tell the other nodes.
     pub fn announced_port(&self) -> u16 {
-        if self.announce_port != 0 {
-            self.announce_port
-        } else {
-            self.client_port
-        }
+        if self.announce_port != 0 { self.announce_port } else { self.client_port }
     }
 
     /// Returns the TLS port that we tell the other nodes.
     pub fn announced_tls_port(&self) -> u16 {
-        if self.announce_tls_port != 0 {
-            self.announce_tls_port
-        } else {
-            self.tls_port
-        }
+        if self.announce_tls_port != 0 { self.announce_tls_port } else { self.tls_port }
     }
 
     /// Returns whether this node finds its part in a cluster by itself.
@@ -220,10 +212,6 @@ impl Settings {
     }
 
     pub(crate) fn ping_interval(&self) -> u64 {
-        if self.ping_interval_ms != 0 {
-            self.ping_interval_ms
-        } else {
-            self.node_timeout_ms / 2
-        }
+        if self.ping_interval_ms != 0 { self.ping_interval_ms } else { self.node_timeout_ms / 2 }
     }
 }

@@ -40,7 +40,7 @@ mod votes;
 
 pub(crate) use message::Message;
 pub(crate) use proposer::Proposer;
-pub(crate) use record::{Ballot, Record, Stage, MAX_VOTERS};
+pub(crate) use record::{Ballot, MAX_VOTERS, Record, Stage};
 pub use shell::{Member, Progress, SyncOrders, SyncReport, SyncRole, SyncStatus, Term};
 pub(crate) use stored::Stored;
 pub(crate) use transfers::{Admission, Message as TransferMessage};

@@ -29,7 +29,7 @@ use crate::step::{Action, Step, View};
 use crate::sync::{self, Ballot, Proposer, Record, Stage, Votes};
 use crate::wire::protocols::ModuleMessage;
 use crate::{LogLevel, NodeId};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use choice::Choice;
 use peers::Peers;
 use std::collections::BTreeSet;
@@ -234,7 +234,7 @@ impl Voters {
         if is_between {
             return next(Stage::Voters, &known.next_voters, BTreeSet::new());
         }
-        let listed = Some(&known.voters).filter(|_| known.stage == Stage::Voters);
+        let listed = (known.stage == Stage::Voters).then_some(&known.voters);
         match (listed, self.choice.wanted(cx, &self.peers, listed)?) {
             (listed, wanted) if listed == wanted.as_ref() => None,
             (Some(_), Some(wanted)) if is_planted(Bug::ListChangesAtOnce) => {
@@ -364,8 +364,8 @@ fn role_of(node: &Node) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::step::fixture::{id, Fixture};
     use crate::Settings;
+    use crate::step::fixture::{Fixture, id};
 
     #[test]
     fn an_ending_record_with_the_highest_name_is_followed_by_none_that_cannot_be_loaded() {

@@ -47,26 +47,26 @@ pub use application::scripting;
 pub use catalog::info::{
     add_parked_cores, needs_all_slots, needs_hub, needs_no_counters, report, shows_clients, whole_report,
 };
-pub use catalog::{acl_catalog, carried, problems, TABLE};
+pub use catalog::{TABLE, acl_catalog, carried, problems};
 pub use data::json::KEEPS_EMPTIED;
 pub use data::migrate;
-pub use data::put_back::{put_back, ReturnedElements};
-pub use error::{reason, CommandError};
+pub use data::put_back::{ReturnedElements, put_back};
+pub use error::{CommandError, reason};
 pub use framework::further;
-pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};
 pub use framework::{
     ClientRow, Clients, ClusterExec, Command, ControlAction, ControlExec, Effects, Event, Exec, Gathered,
     Happened, Later, NoClients, Now, Onward, RankedKey, Removal, ReplicationAction, ReplicationExec, Row,
     Run, SlotFigures, Steps, Table, ToCount, Told, TypeLimits, Visit, Wait,
 };
+pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};
 pub use replication::Product;
 pub use resp::write_command;
 pub use state::command_log;
 pub use state::search as indexing;
 pub use state::subscribers::Published;
 pub use state::transaction::{RunsAt, ShownKeys, Transaction, Watched, WatchedKey};
+pub use state::{CoreChoice, Leftovers, ReplyMode, ScriptName, Scripts, Session, StreamErrors, script_name};
 pub use state::{
     acl_log, budget, core_ports, facts, functions, hand_over, health, pops, repeats, subscribers, tracking,
 };
-pub use state::{script_name, CoreChoice, Leftovers, ReplyMode, ScriptName, Scripts, Session, StreamErrors};
 pub use statistics::{LatencyEvent, LatencyEvents, Paused};

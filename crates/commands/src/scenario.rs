@@ -24,8 +24,8 @@ use crate::framework::{
     ClientRow, Clients, ClusterExec, ControlAction, ControlExec, Effects, Exec, Gathered, Later, Now,
     ReplicationAction, ReplicationExec, Table, TypeLimits, Visit,
 };
-use crate::state::facts::{CoreFacts, NodeFacts, ReplicaRow, ReplicationFacts};
 use crate::state::Session;
+use crate::state::facts::{CoreFacts, NodeFacts, ReplicaRow, ReplicationFacts};
 use crate::statistics::CommandCounters;
 use config::Config;
 use keyspace::{Access, Keyspace, Setup, View};

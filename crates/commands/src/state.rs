@@ -27,6 +27,6 @@ pub mod tracking;
 pub(crate) mod transaction;
 
 pub use leftovers::Leftovers;
-pub use scripts::{script_name, ScriptName, Scripts};
+pub use scripts::{ScriptName, Scripts, script_name};
 pub use session::{ReplyMode, Session, StreamErrors};
 pub use switches::{CoreChoice, Switches};

@@ -26,6 +26,6 @@ pub use latency_events::{LatencyEvent, LatencyEvents};
 pub use parked::ParkedCounters;
 pub use pause::Paused;
 pub use recent::RecentSamples;
-pub use slot_uses::{is_ours, SlotUse, SlotUses};
+pub use slot_uses::{SlotUse, SlotUses, is_ours};
 pub use stalls::{JobKind, Stalls};
 pub use waits::{WaitReason, WaitTimes};

@@ -16,8 +16,8 @@ mod duel;
 
 use crate::framework::table::EveryCore;
 use crate::framework::{Effects, Exec, Gathered, Happened, NoClients, Now, Run, Table, Visit};
-use crate::state::facts::CoreFacts;
 use crate::state::Session;
+use crate::state::facts::CoreFacts;
 use config::{Config, SetContext};
 use keyspace::{Access, Keyspace, Setup, View};
 use resp::{Args, Batch, Limits, OwnedBatch, Partial, Protocol, Reply};

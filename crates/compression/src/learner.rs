@@ -10,10 +10,10 @@
 //!    node that learns from the same data anew, as after a restart, needs no more memory.
 //! 4. A *stale* dictionary is replaced even by a worse one, or by none: after a day, and when FLUSHDB has left a core no keys.
 
-use crate::codec::{append_frame, looks_random, Effort};
+use crate::codec::{Effort, append_frame, looks_random};
 use crate::shelf::{Dictionary, DictionaryId, Shelf};
 use crate::time::measured;
-use crate::train::{train, Samples};
+use crate::train::{Samples, train};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -20,7 +20,7 @@ mod shelf;
 mod time;
 mod train;
 
-pub use codec::{decompress, decompression_ns, Compressor, Effort, LONGEST, SHORTEST};
+pub use codec::{Compressor, Effort, LONGEST, SHORTEST, decompress, decompression_ns};
 pub use learner::{Learner, Sampling, Training};
 pub use pace::Pace;
 pub use policy::{Heat, Policy, Room, Seen, Settings, State, Verdict};

@@ -6,7 +6,7 @@
 
 use crate::codec::Effort;
 use arc_swap::ArcSwapOption;
-use std::sync::atomic::{AtomicU64, AtomicU8, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use zstd_safe::{CDict, DDict};
 

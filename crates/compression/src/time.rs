@@ -1,8 +1,8 @@
 //! The time that the process has spent on compression. It is only shown: no decision depends on it.
 
 use std::cell::Cell;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A thread adds to the sum when it has so much, so that the cores seldom write the same cache line.
 const BATCH_NS: u64 = 100_000;

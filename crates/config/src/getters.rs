@@ -2,7 +2,7 @@
 
 #[cfg(test)]
 use crate::Kind;
-use crate::{table, Announcement, Config, Id, OutputLimit, SavePoint, Value};
+use crate::{Announcement, Config, Id, OutputLimit, SavePoint, Value, table};
 
 /// `io-engine`: how the node waits for its sockets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -683,11 +683,7 @@ impl Config {
             Value::Percent(percent) => (u128::from(self.maxmemory()) * u128::from(*percent) / 100) as u64,
             _ => self.number(Id::MaxmemoryClients) as u64,
         };
-        if bytes == 0 {
-            0
-        } else {
-            bytes.max(LEAST)
-        }
+        if bytes == 0 { 0 } else { bytes.max(LEAST) }
     }
 
     /// The percentiles in INFO latencystats.

@@ -2,7 +2,7 @@
 //!
 //! CONFIG REWRITE changes no included file. It copies no user and no secret from one, because the copy would outlast an edit.
 
-use crate::{arguments, lines, Config, Id, LoadError, Loader, Sources};
+use crate::{Config, Id, LoadError, Loader, Sources, arguments, lines};
 use acl::Catalog;
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -37,15 +37,15 @@ mod value;
 pub use announcement::{Announcement, Version};
 pub use directive::{Check, Directive, Effect, Kind, NumberForm, Special};
 pub use getters::{
-    is_about_tls, Allowed, AppendFsync, EndpointType, IoEngine, LogFormat, LogLevel, LogTimestampFormat,
-    MaxmemoryPolicy, OutputLimits, Shutdown, Supervised, TlsAuthClients, TlsUserField,
+    Allowed, AppendFsync, EndpointType, IoEngine, LogFormat, LogLevel, LogTimestampFormat, MaxmemoryPolicy,
+    OutputLimits, Shutdown, Supervised, TlsAuthClients, TlsUserField, is_about_tls,
 };
-pub use load::{from_command_line, ConfigFileError, Launch, LoadError, Loader, Sources, DEFAULTS};
+pub use load::{ConfigFileError, DEFAULTS, Launch, LoadError, Loader, Sources, from_command_line};
 pub use secrets::secret_arguments;
 pub use store::{Changed, Config, SetContext, SetError};
 pub use syntax::{arguments, glob, lines};
 pub use table::{Id, TABLE};
-pub use value::{events, memory as parse_memory, BadValue, OutputLimit, SavePoint, Value};
+pub use value::{BadValue, OutputLimit, SavePoint, Value, events, memory as parse_memory};
 
 #[cfg(test)]
 mod tests;

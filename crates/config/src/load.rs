@@ -22,7 +22,7 @@ use acl::{Catalog, User};
 use crate::included::Tail;
 use crate::rewrite::SIGNATURE;
 use crate::secrets::without_secrets;
-use crate::{arguments, lines, modules, BadValue, Config, Id, Value};
+use crate::{BadValue, Config, Id, Value, arguments, lines, modules};
 
 /// The environment variable that has the lines of [`Sources::defaults`].
 pub const DEFAULTS: &str = "RINGSLOT_DEFAULTS";
@@ -38,8 +38,7 @@ const DUPLICATE_USER: &str = "Duplicate user found. A user can only be defined o
 const OPENS_DEFAULT: &str = "This line would remove the password that an earlier line for the user 'default' asks for. Keep one of them";
 const OTHER_PASSWORD: &str =
     "'requirepass' is none of the passwords that this line gives the user 'default'. Keep one of them";
-const OVERRULED: &str =
-    "WARNING: 'requirepass' has no effect, because a 'user default' line has other passwords. Keep one of them.";
+const OVERRULED: &str = "WARNING: 'requirepass' has no effect, because a 'user default' line has other passwords. Keep one of them.";
 
 /// Reads the files that the command line and `include` name.
 pub trait Sources {

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::directive::Effect;
-use crate::{glob, BadValue, Id, Value, TABLE};
+use crate::{BadValue, Id, TABLE, Value, glob};
 
 /// One valid value for every directive.
 #[derive(Clone, Debug, PartialEq)]

@@ -15,7 +15,7 @@
 //! Single values of a `.used()` directive can need a missing feature, too. [`Id::instead_of`] lists them.
 
 use crate::directive::*;
-use crate::{events, Value};
+use crate::{Value, events};
 
 const I32_MIN: i128 = i32::MIN as i128;
 const I32_MAX: i128 = i32::MAX as i128;

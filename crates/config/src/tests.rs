@@ -80,8 +80,7 @@ fn names_are_found_once_and_in_lower_case() {
 #[test]
 fn names_and_defaults_are_those_of_redis() {
     // Directives that 7.2 or Ringslot has, and 7.0 does not have.
-    const NEW: &str =
-        "acl-cluster no\nannounce-server default\nauth-timeout 60\nmax-unauthenticated-clients 1000\ncluster-join\ncluster-shards 0\ncluster-replicas 1\n\
+    const NEW: &str = "acl-cluster no\nannounce-server default\nauth-timeout 60\nmax-unauthenticated-clients 1000\ncluster-join\ncluster-shards 0\ncluster-replicas 1\n\
                        cluster-allow-cross-slot no\ncluster-announce-core-base-port 0\ncluster-announce-human-nodename\n\
                        cluster-core-base-port 0\ncluster-core-ports no\ncluster-secret\ncluster-secret-also\ncores 0\n\
                        hotkeys-sampling-percentage 1\nhotkeys-top-k 16\nhotkeys-window-seconds 1\nio-engine auto\n\

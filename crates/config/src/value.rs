@@ -9,9 +9,9 @@
 
 use std::borrow::Cow;
 
+use crate::Announcement;
 use crate::directive::{Check, Directive, Kind, NumberForm, Special};
 use crate::seeds;
-use crate::Announcement;
 use syntax::names;
 
 const MIB: u64 = 1 << 20;
@@ -392,23 +392,33 @@ fn parse_special(special: Special, args: &[&[u8]], current: &Value, adding: bool
         Special::OomScoreAdjValues => oom_scores(args),
         Special::NotifyKeyspaceEvents => parse_events(one(args)?),
         Special::Bind | Special::AdminBind | Special::AdminHosts if empty => Ok(Value::Addresses(Vec::new())),
-        Special::Bind | Special::AdminBind if args.len() > MOST_ADDRESSES => bad("Too many bind addresses specified."),
+        Special::Bind | Special::AdminBind if args.len() > MOST_ADDRESSES => {
+            bad("Too many bind addresses specified.")
+        }
         // No socket could listen on such an address, and it could not be read back from a file.
-        Special::Bind | Special::AdminBind if !args.iter().all(|arg| is_plain(arg)) => bad("Invalid bind address."),
-        Special::AdminHosts if args.len() > MOST_ADDRESSES => bad(format!("At most {MOST_ADDRESSES} names are allowed.")),
+        Special::Bind | Special::AdminBind if !args.iter().all(|arg| is_plain(arg)) => {
+            bad("Invalid bind address.")
+        }
+        Special::AdminHosts if args.len() > MOST_ADDRESSES => {
+            bad(format!("At most {MOST_ADDRESSES} names are allowed."))
+        }
         Special::AdminHosts if !args.iter().all(|arg| is_host_pattern(arg)) => {
             bad("Each entry must be a host name without a port, *.domain or *.")
         }
-        Special::Bind | Special::AdminBind | Special::AdminHosts => Ok(Value::Addresses(args.iter().map(|arg| arg.to_vec()).collect())),
+        Special::Bind | Special::AdminBind | Special::AdminHosts => {
+            Ok(Value::Addresses(args.iter().map(|arg| arg.to_vec()).collect()))
+        }
         Special::AnnounceServer => match Announcement::parse(args) {
             Some(announcement) => Ok(Value::Announcement(announcement)),
             None => bad("argument must be 'default', or 'redis' or 'valkey' with a version such as 9.1.0"),
         },
         Special::ClusterJoin if empty => Ok(Value::Addresses(Vec::new())),
-        Special::ClusterJoin if args.len() > seeds::MOST => bad(format!("At most {} names or addresses are allowed.", seeds::MOST)),
-        Special::ClusterJoin if args.iter().any(|arg| seeds::parse(arg).is_none()) => {
-            bad("Each entry must be host, host:port or host:port@bus-port, with an IPv6 address in brackets before a port.")
+        Special::ClusterJoin if args.len() > seeds::MOST => {
+            bad(format!("At most {} names or addresses are allowed.", seeds::MOST))
         }
+        Special::ClusterJoin if args.iter().any(|arg| seeds::parse(arg).is_none()) => bad(
+            "Each entry must be host, host:port or host:port@bus-port, with an IPv6 address in brackets before a port.",
+        ),
         Special::ClusterJoin => Ok(Value::Addresses(args.iter().map(|arg| arg.to_vec()).collect())),
         Special::Replicaof => parse_primary(args),
         Special::LatencyTrackingInfoPercentiles if empty => Ok(Value::Percentiles(Vec::new())),
@@ -448,7 +458,7 @@ fn output_limits(args: &[&[u8]], current: &Value) -> Result<Value, BadValue> {
     let Value::OutputLimits(mut limits) = *current else {
         return bad("Invalid client class specified in buffer limit configuration.");
     };
-    for limit in args.chunks_exact(4) {
+    for limit in args.as_chunks::<4>().0 {
         let class = match limit[0].to_ascii_lowercase().as_slice() {
             b"normal" => 0,
             b"slave" | b"replica" => 1,
@@ -525,7 +535,7 @@ fn percentiles(args: &[&[u8]]) -> Result<Value, BadValue> {
             Some(number) if (0.0..=100.0).contains(&number) => all.push(number + 0.0), // no minus zero
 
             Some(number) if !number.is_nan() => {
-                return bad("latency-tracking-info-percentiles parameters should sit between [0.0,100.0]")
+                return bad("latency-tracking-info-percentiles parameters should sit between [0.0,100.0]");
             }
             _ => return bad("Invalid latency-tracking-info-percentiles parameters"),
         }

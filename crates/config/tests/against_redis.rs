@@ -1,6 +1,6 @@
 //! Compares the answers of CONFIG SET and CONFIG GET with those of a real redis-server.
 
-use config::{arguments, Config, Effect, Id, SetContext, TABLE};
+use config::{Config, Effect, Id, SetContext, TABLE, arguments};
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::server::Setup;

@@ -158,11 +158,7 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
 }
 
 fn takes_writes(is_cluster: bool, node: &Node) -> bool {
-    if is_cluster {
-        !node.slots.is_empty()
-    } else {
-        node.link.is_none() && node.primary.is_none()
-    }
+    if is_cluster { !node.slots.is_empty() } else { node.link.is_none() && node.primary.is_none() }
 }
 
 fn of_health(node: &Node, takes_writes: bool, nodes: &[Node], add: &mut impl FnMut(Problem, Option<String>)) {

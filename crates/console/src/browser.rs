@@ -17,11 +17,11 @@ pub mod value;
 
 use crate::keys::Rights;
 use crate::nodes::{Node, Way};
-use crate::replies::{array, bytes, number, reply, Answer, Call, Gap, UNKNOWN_FORM};
+use crate::replies::{Answer, Call, Gap, UNKNOWN_FORM, array, bytes, number, reply};
 use crate::service::Service;
 use key::Key;
 use serde::Serialize;
-use slot::{Slot, SlotRange, SLOTS};
+use slot::{SLOTS, Slot, SlotRange};
 use std::collections::BTreeSet;
 
 /// A page ends when it has so many rows or gaps, or has taken so many steps.

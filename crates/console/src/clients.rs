@@ -1,7 +1,7 @@
 //! The clients of one node, from CLIENT LIST: where most of them come from, and which take most memory.
 
 use crate::nodes::Node;
-use crate::replies::{text_reply, Answer, Command};
+use crate::replies::{Answer, Command, text_reply};
 use crate::text::printable;
 use serde::Serialize;
 use std::cmp::Reverse;

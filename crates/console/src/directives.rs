@@ -4,7 +4,7 @@
 //! a directive, being of another version or another server, is left out of its comparison.
 
 use crate::nodes::{Node, Way};
-use crate::replies::{array_reply, bytes, call, Answer, Call, Gap};
+use crate::replies::{Answer, Call, Gap, array_reply, bytes, call};
 use crate::text::printable;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -55,7 +55,7 @@ impl Directives {
                 Err(why) => gaps.push(node.gap(why)),
                 Ok(pairs) => {
                     for (name, value) in
-                        pairs.chunks_exact(2).filter_map(|it| bytes(&it[0]).zip(bytes(&it[1])))
+                        pairs.as_chunks::<2>().0.iter().filter_map(|it| bytes(&it[0]).zip(bytes(&it[1])))
                     {
                         seen.entry(name).and_modify(|values| values.entry(value).or_default().push(node));
                     }

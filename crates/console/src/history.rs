@@ -11,11 +11,11 @@
 
 mod sample;
 
-pub use sample::{Sample, Sampler, READING};
+pub use sample::{READING, Sample, Sampler};
 
 use crate::nodes::Node;
-use crate::replies::{array_reply, reply, Answer, Command};
-use sample::{percentile, BUCKETS};
+use crate::replies::{Answer, Command, array_reply, reply};
+use sample::{BUCKETS, percentile};
 use serde::Serialize;
 use std::collections::{BTreeMap, HashMap};
 

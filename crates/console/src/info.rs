@@ -24,12 +24,12 @@ impl<'a> Info<'a> {
     }
 
     /// Returns the lines whose names are a prefix and a number, in the order of these numbers.
-    pub fn numbered(&self, prefix: &str) -> impl Iterator<Item = Info<'a>> {
+    pub fn numbered(&self, prefix: &str) -> impl Iterator<Item = Info<'a>> + use<'a> {
         self.with_numbers(prefix).map(|(_, line)| line)
     }
 
     /// Does the same as [`Info::numbered`], and gives each line its number.
-    pub fn with_numbers(&self, prefix: &str) -> impl Iterator<Item = (u32, Info<'a>)> {
+    pub fn with_numbers(&self, prefix: &str) -> impl Iterator<Item = (u32, Info<'a>)> + use<'a> {
         let numbered =
             |(name, line): (&&str, &&'a str)| Some((name.strip_prefix(prefix)?.parse().ok()?, *line));
         let mut lines: Vec<(u32, &str)> = self.0.iter().filter_map(numbered).collect();

@@ -5,7 +5,7 @@
 //! and has the login that values need.
 
 use crate::nodes::Node;
-use crate::replies::{array, array_reply, bytes, field, number, Answer, Command, Gap};
+use crate::replies::{Answer, Command, Gap, array, array_reply, bytes, field, number};
 use crate::text::printable;
 use resp::Response;
 use serde::Serialize;
@@ -147,7 +147,7 @@ fn slow_command(node: &Node, row: &Response, shows_arguments: bool) -> Option<Sl
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{answering, text, words, Prefix};
+    use crate::testing::{Prefix, answering, text, words};
 
     #[test]
     fn lists_of_all_nodes_are_joined_as_far_as_the_user_may_see_them() {

@@ -37,4 +37,4 @@ mod testing;
 pub mod text;
 pub mod timeline;
 
-pub use replies::{call, Answer, Call, Command, Gap};
+pub use replies::{Answer, Call, Command, Gap, call};

@@ -11,7 +11,7 @@
 
 use crate::figures::Figures;
 use crate::info::Info;
-use crate::replies::{array, array_reply, bytes, field, text_reply, Answer, Command, Gap, UNKNOWN_FORM};
+use crate::replies::{Answer, Command, Gap, UNKNOWN_FORM, array, array_reply, bytes, field, text_reply};
 use crate::standing::Standing;
 use crate::text::printable;
 use cluster::{ListedNode, NodeFlags};
@@ -405,7 +405,9 @@ mod tests {
                 "cluster_voters:2\r\ncluster_voter0:id=a,role=primary\r\ncluster_voter1:id=c,role=witness\r\n",
                 "a h:1@1 myself,master - 0 0 0 connected 0-9 [4->-x]\n",
             ]),
-            texts(&["redis_version:7.2.4\nvalkey_version:9.1.0\nrole:slave\nmaster_link_status:up\nslave_repl_offset:420"]),
+            texts(&[
+                "redis_version:7.2.4\nvalkey_version:9.1.0\nrole:slave\nmaster_link_status:up\nslave_repl_offset:420",
+            ]),
             Err("it does not answer".into()),
         ];
         handle_answers(&mut nodes, &answers);
@@ -422,8 +424,7 @@ mod tests {
 
     #[test]
     fn a_standalone_node_tells_of_its_replicas_which_are_not_asked() {
-        let info =
-            "tcp_port:6379\nrole:master\nmaster_repl_offset:90\nslave0:ip=r,port=1,state=online,offset=70\n\
+        let info = "tcp_port:6379\nrole:master\nmaster_repl_offset:90\nslave0:ip=r,port=1,state=online,offset=70\n\
                     slave1:ip=s,port=2,state=wait_bgsave,offset=0\n";
         let mut nodes = list(false, &texts(&[info])).expect("nodes");
         handle_answers(&mut nodes, &[texts(&[info]), texts(&[]), texts(&[])]);

@@ -72,6 +72,6 @@ pub fn array(reply: &Response) -> Option<&[Response]> {
 
 /// Returns a value of a map, which RESP2 has as an array of names and values.
 pub fn field<'a>(map: &'a Response, name: &str) -> Option<&'a Response> {
-    let mut pairs = array(map)?.chunks_exact(2);
+    let mut pairs = array(map)?.as_chunks::<2>().0.iter();
     pairs.find(|pair| bytes(&pair[0]) == Some(name.as_bytes())).map(|pair| &pair[1])
 }

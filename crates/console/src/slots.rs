@@ -3,7 +3,7 @@
 //! Nodes count the CPU time of a slot since their start. So its load is the difference between two looks at the same node.
 
 use crate::nodes::Node;
-use crate::replies::{array, array_reply, field, number, Answer, Command, Gap};
+use crate::replies::{Answer, Command, Gap, array, array_reply, field, number};
 use resp::Response;
 use serde::Serialize;
 use slot::SLOT_COUNT;

@@ -1,10 +1,10 @@
 //! Short ways to write nodes and replies in tests.
 
+use crate::Answer;
 use crate::browser::BrowsingRights;
 use crate::figures::Figures;
 use crate::keys::Rights;
 use crate::nodes::{self, Node, Way};
-use crate::Answer;
 use resp::Response;
 
 pub fn text(text: &str) -> Response {

@@ -15,9 +15,9 @@
 //! `tests/sleep.rs` checks this with a model checker. Not here: the rings, and how a core is woken.
 
 #[cfg(loom)]
-use loom::sync::atomic::{fence, AtomicBool, AtomicU64, Ordering};
+use loom::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 #[cfg(not(loom))]
-use std::sync::atomic::{fence, AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 
 /// A value alone on its 128 bytes: two cache lines, because processors fetch lines in pairs.
 #[repr(align(128))]
@@ -42,13 +42,13 @@ impl Senders {
     /// Adds a core that has just published.
     #[inline]
     pub fn add(&self, core: usize) {
-        self.0 .0.fetch_or(1 << core, Ordering::AcqRel);
+        self.0.0.fetch_or(1 << core, Ordering::AcqRel);
     }
 
     /// Returns whether no core has been added since the last [`Senders::take`].
     #[inline]
     pub fn is_empty(&self) -> bool {
-        self.0 .0.load(Ordering::Acquire) == 0
+        self.0.0.load(Ordering::Acquire) == 0
     }
 
     /// Empties the set, and returns the cores whose rings the receiver has to read, one bit each.
@@ -56,7 +56,7 @@ impl Senders {
     pub fn take(&self) -> u64 {
         match self.is_empty() {
             true => 0,
-            false => self.0 .0.swap(0, Ordering::AcqRel),
+            false => self.0.0.swap(0, Ordering::AcqRel),
         }
     }
 }

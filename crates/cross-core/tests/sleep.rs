@@ -8,7 +8,7 @@
 //! 2. One more turn finds every message.
 //!
 //! [loom]: https://docs.rs/loom
-use cross_core::sleep::{cores_in, Flags, Senders};
+use cross_core::sleep::{Flags, Senders, cores_in};
 use loom::sync::atomic::AtomicUsize;
 use loom::sync::atomic::Ordering::{Acquire, Release};
 use loom::thread;

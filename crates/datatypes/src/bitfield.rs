@@ -141,11 +141,7 @@ impl Field {
 
     fn of_low_bits(self, bits: u64) -> i64 {
         let unused = 64 - self.bits;
-        if self.signed {
-            (bits << unused) as i64 >> unused
-        } else {
-            (bits & self.mask()) as i64
-        }
+        if self.signed { (bits << unused) as i64 >> unused } else { (bits & self.mask()) as i64 }
     }
 
     fn mask(self) -> u64 {

@@ -30,11 +30,7 @@ pub fn get(bytes: &[u8], offset: u64) -> bool {
 /// Returns the byte with one of its bits set or cleared: the bit at `offset` of the string that contains
 /// the byte.
 pub fn with_bit(byte: u8, offset: u64, on: bool) -> u8 {
-    if on {
-        byte | mask(offset)
-    } else {
-        byte & !mask(offset)
-    }
+    if on { byte | mask(offset) } else { byte & !mask(offset) }
 }
 
 fn mask(offset: u64) -> u8 {
@@ -50,11 +46,7 @@ pub fn span(len: u64, start: i64, end: i64) -> Range<u64> {
         Err(_) => len.saturating_sub(index.unsigned_abs()),
     };
     let (first, end) = (from_start(start), from_start(end).saturating_add(1).min(len));
-    if first < end {
-        first..end
-    } else {
-        0..0
-    }
+    if first < end { first..end } else { 0..0 }
 }
 
 /// Returns how many bits are set.

@@ -357,11 +357,7 @@ impl Dict {
                 break;
             }
         }
-        if place >> PREFIX_BITS == 0 {
-            place
-        } else {
-            0
-        }
+        if place >> PREFIX_BITS == 0 { place } else { 0 }
     }
 
     /// Frees about `steps` blocks of memory and the entries in them. Returns whether nothing is left. After the first
@@ -429,11 +425,7 @@ impl Dict {
     fn address(&self, hash: u64) -> usize {
         let mask = self.buckets.next_power_of_two() - 1;
         let address = hash as usize & mask;
-        if address < self.buckets {
-            address
-        } else {
-            address & (mask >> 1)
-        }
+        if address < self.buckets { address } else { address & (mask >> 1) }
     }
 
     /// Returns the greatest power of two that is not above `buckets`.

@@ -17,7 +17,7 @@ pub use polygon::middle;
 pub use search::{Found, Search, Shape};
 
 use crate::integer::Decimal;
-use hash::{encode, Cell, Span, LATITUDES, LONGITUDES, MOST_STEPS};
+use hash::{Cell, LATITUDES, LONGITUDES, MOST_STEPS, Span, encode};
 use std::io::Write;
 
 /// The radius of the earth that Redis uses, in meters.

@@ -33,7 +33,7 @@ use crate::flat;
 use crate::footprint::allocated;
 use crate::gather::Gathering;
 use crate::listpack::{self, Item, Listpack};
-pub use change::{ExpirySet, IncrementError, Persisted, SetExpiry, LATEST_EXPIRY};
+pub use change::{ExpirySet, IncrementError, LATEST_EXPIRY, Persisted, SetExpiry};
 use expiry::Expiries;
 use packed::Packed;
 pub use random::Draws;
@@ -215,10 +215,10 @@ impl<'a> HashRef<'a> {
             }
             Err(large) => {
                 let value = large.fields.get(field)?;
-                if let Some(expiries) = large.overdue(now_ms) {
-                    if expiries.get(field).is_some_and(|at| is_expired(at, now_ms)) {
-                        return None;
-                    }
+                if let Some(expiries) = large.overdue(now_ms)
+                    && expiries.get(field).is_some_and(|at| is_expired(at, now_ms))
+                {
+                    return None;
                 }
                 Some(Item::Str(value))
             }

@@ -26,7 +26,7 @@ mod estimate;
 mod self_test;
 mod sparse;
 
-pub use self_test::{self_test, Fault};
+pub use self_test::{Fault, self_test};
 
 /// The number of registers.
 pub const REGISTERS: usize = 1 << INDEX_BITS;

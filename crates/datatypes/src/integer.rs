@@ -26,11 +26,7 @@ pub fn parse_i64(bytes: &[u8]) -> Option<i64> {
         }
         number = number * 10 + u64::from(value);
     }
-    if negative {
-        0i64.checked_sub_unsigned(number)
-    } else {
-        i64::try_from(number).ok()
-    }
+    if negative { 0i64.checked_sub_unsigned(number) } else { i64::try_from(number).ok() }
 }
 
 /// The decimal form of an integer, without an allocation.

@@ -39,8 +39,8 @@ pub mod stream;
 pub mod string;
 mod vector;
 
-pub use integer::{parse_i64, Decimal};
-pub use long_double::{increment_float, IncrementError, LongDouble};
+pub use integer::{Decimal, parse_i64};
+pub use long_double::{IncrementError, LongDouble, increment_float};
 
 /// The cursor of a collection has 32 bits, of which so many low ones are 0. So clients can get a shorter number for it.
 pub const SCAN_GRAIN_BITS: u32 = 12;

@@ -36,15 +36,15 @@ mod edit;
 #[cfg(test)]
 mod tests;
 
-use crate::integer::{parse_i64, Decimal};
+use crate::integer::{Decimal, parse_i64};
 use std::borrow::Cow;
 use std::collections::HashSet;
 
+pub(crate) use edit::{Encoded, pop_back_from, pop_front_from, push_back_from, push_front_from};
 pub use edit::{
     append, create, entry_size, insert_after, insert_before, push_back, push_back_int, push_front, remove,
     remove_all, remove_range, replace, replace_int, safe_to_add, split_off,
 };
-pub(crate) use edit::{pop_back_from, pop_front_from, push_back_from, push_front_from, Encoded};
 
 /// The greatest length of a listpack in bytes. It is far below the length that the header can hold.
 pub const MOST_BYTES: usize = 1 << 30;

@@ -112,11 +112,7 @@ impl LongDouble {
             }
             Size::Infinite => f64::INFINITY,
         };
-        if self.negative {
-            -size
-        } else {
-            size
-        }
+        if self.negative { -size } else { size }
     }
 
     /// Returns the sum, or `None` for infinity minus infinity.
@@ -126,7 +122,7 @@ impl LongDouble {
             (Size::Infinite, _) => return Some(self),
             (_, Size::Infinite) => return Some(other),
             (Size::Zero, Size::Zero) => {
-                return Some(LongDouble { negative: self.negative && other.negative, size: Size::Zero })
+                return Some(LongDouble { negative: self.negative && other.negative, size: Size::Zero });
             }
             (Size::Zero, _) => return Some(other),
             (_, Size::Zero) => return Some(self),

@@ -23,7 +23,7 @@ mod algebra;
 #[cfg(test)]
 mod tests;
 
-use crate::dict::{self, below, Dict, Selection};
+use crate::dict::{self, Dict, Selection, below};
 use crate::flat;
 use crate::footprint::allocated;
 use crate::gather::Gathering;

@@ -35,7 +35,7 @@ mod tests;
 
 pub use iter::Iter;
 pub use large::LargeSortedSet;
-pub use range::{ranks_between, LexBound, LexRange, ScoreRange};
+pub use range::{LexBound, LexRange, ScoreRange, ranks_between};
 pub use score::{format as format_score, lay_out as format_score_digits, parse as parse_score};
 
 use crate::flat;
@@ -372,11 +372,7 @@ fn large_for(limits: &Limits) -> Box<LargeSortedSet> {
 
 /// Rule 3: returns the score that a listpack keeps.
 fn without_sign_of_zero(score: f64) -> f64 {
-    if score == 0.0 {
-        0.0
-    } else {
-        score
-    }
+    if score == 0.0 { 0.0 } else { score }
 }
 
 impl<'a> SortedSetRef<'a> {

@@ -51,7 +51,7 @@ pub use producers::{Producer, Producers, Window};
 pub use range::Entries;
 pub use trim::{Trim, Trimmed, Trimming};
 
-use crate::footprint::{allocated, of_tree, SPARE_PART};
+use crate::footprint::{SPARE_PART, allocated, of_tree};
 use crate::gather::Gathering;
 use crate::stored::{NodeBytes, Recoding, Storage};
 use compression::{Compressor, Effort};

@@ -18,11 +18,7 @@ pub fn range(len: usize, start: i64, end: i64) -> Range<usize> {
         }
     };
     let (first, last) = (from_start(start), from_start(end).min(len - 1));
-    if first > last {
-        0..0
-    } else {
-        first..last + 1
-    }
+    if first > last { 0..0 } else { first..last + 1 }
 }
 
 /// The reason why a longest common subsequence was not computed.

@@ -21,8 +21,8 @@ mod waits;
 
 pub use gates::{BusLoad, Gates, IndexGate, Loading, Pause, PlainGate, SyncGate};
 pub(crate) use memory::FreeMemory;
-pub(crate) use script::command_flags;
 pub use script::ScriptRights;
+pub(crate) use script::command_flags;
 pub use waits::HeldWrites;
 
 use crate::Engine;

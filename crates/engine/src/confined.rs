@@ -21,8 +21,8 @@
 
 pub(crate) mod tokens;
 
-use commands::table::{Flags, Trait};
 use commands::Table;
+use commands::table::{Flags, Trait};
 use tokens::Token::{self, Concatenation, Number, Sign, Text, Word};
 
 /// Bytes of the longest confined script. This bounds how many commands it calls.

@@ -6,8 +6,8 @@
 use crate::Engine;
 use cluster::RoutingMap;
 use commands::dump::crossing::{changed_database, crosses, results};
-use commands::{write_command, Table};
-use resp::{for_each_command, Args};
+use commands::{Table, write_command};
+use resp::{Args, for_each_command};
 use slot::{Slot, SlotSet};
 use std::sync::Arc;
 

@@ -12,10 +12,10 @@
 use super::Engine;
 use crate::admission::command_flags;
 use crate::script::{Lines, MOST_LINES};
-use commands::functions::{Library, Named, Shared, MOST_SHARED_BYTES};
+use commands::functions::{Library, MOST_SHARED_BYTES, Named, Shared};
 use commands::table::Flags;
 use commands::{CommandError, Session};
-use rdb::dump::{open, open_with_optional_checksum, seal, COMMON_VERSION};
+use rdb::dump::{COMMON_VERSION, open, open_with_optional_checksum, seal};
 use rdb::file::read_functions;
 use resp::{Args, Reply};
 use script::{Answer, FunctionFacts, LoadError, LogLevel, Scripting, Wish};

@@ -8,7 +8,7 @@
 //! A snapshot that the lender is writing goes with its keys: what is changed is written to it before, as at home.
 
 use super::Engine;
-use crate::script::{Stateful, KEEPER};
+use crate::script::{KEEPER, Stateful};
 use crate::snapshot::{SliceSnapshot, Snapshot};
 use commands::indexing::LentIndexes;
 use keyspace::LentKeys;

@@ -54,8 +54,8 @@ pub use long_replies::ReplyRoom;
 pub use publishing::PublishingScripts;
 pub use quanta::Clock;
 pub use random::Random;
-use replication::sync::Changed;
 use replication::CoreLog;
+use replication::sync::Changed;
 use resp::{Args, OwnedBatch, Reply};
 use samples::Samples;
 pub use script::{BusyKey, CoreState, Scope, ScriptStop};
@@ -63,7 +63,7 @@ use script::{Scripts, UNKNOWN_CORE};
 pub use settings::Settings;
 use slot::{Slot, SlotSet};
 pub use snapshot::{
-    SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SnapshotWork, Snapshots, SNAPSHOT_AHEAD,
+    SNAPSHOT_AHEAD, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SnapshotWork, Snapshots,
 };
 pub use state::Requests;
 use std::sync::Arc;
@@ -392,12 +392,12 @@ impl Engine {
             self.write_error(reply, error);
             session.note_error(error);
         }
-        if let Some(later) = later {
-            if let Some(later) = self.put_off(later, session, reply, row, args) {
-                // CLIENT REPLY SKIP holds until the command is answered.
-                session.reply_mode = mode;
-                return Outcome::Later(later);
-            }
+        if let Some(later) = later
+            && let Some(later) = self.put_off(later, session, reply, row, args)
+        {
+            // CLIENT REPLY SKIP holds until the command is answered.
+            session.reply_mode = mode;
+            return Outcome::Later(later);
         }
         match () {
             () if how.is_counted => self.counters(index).ns += self.stopwatch.lap(),

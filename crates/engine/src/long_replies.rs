@@ -147,7 +147,7 @@ impl Engine {
                 Later::Steps(_) if how.may_wait_for_room && !has_reserved && self.settings.maxmemory != 0 => {
                     return Outcome::Later(Box::new(Later::Room(
                         self.memory_of_keys(session.db, row, args).max(1),
-                    )))
+                    )));
                 }
                 _ => return outcome,
             };
@@ -160,8 +160,9 @@ impl Engine {
                 Verdict::Waits => return outcome,
                 Verdict::RunsAgain => room = usize::MAX,
                 Verdict::IsRefused => {
-                    return self
-                        .run_as(session, reply, args, found, how, |_, _| Err(CommandError::reply_too_long()))
+                    return self.run_as(session, reply, args, found, how, |_, _| {
+                        Err(CommandError::reply_too_long())
+                    });
                 }
             }
         }

@@ -14,12 +14,12 @@
 //!
 //! In doubt a script may publish, which costs its call a wait for the other cores and changes no result.
 
-use crate::confined::tokens::split;
 use crate::confined::tokens::Token::{self, Sign, Text, Word};
+use crate::confined::tokens::split;
 use commands::facts::NodeFacts;
 use commands::functions::Library;
 use commands::table::{Flags, ScriptCall, Trait};
-use commands::{script_name, Command, Run, Table};
+use commands::{Command, Run, Table, script_name};
 use resp::Args;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -115,7 +115,7 @@ fn may_publish(text: &[u8]) -> bool {
             [Word(b"redis" | b"server"), Sign(b'.'), Word(b"call" | b"pcall"), rest @ ..]
                 if !is_silent(rest) =>
             {
-                return true
+                return true;
             }
             [Word(b"redis" | b"server"), Sign(b'.'), Word(_), ..] => 3,
             [Word(b"redis" | b"server" | b"_G" | b"getfenv" | b"load" | b"loadstring"), ..] => return true,

@@ -4,7 +4,7 @@
 
 use crate::Engine;
 use cluster::RoutingMap;
-use commands::{write_command, Removal};
+use commands::{Removal, write_command};
 use keyspace::{Beside, Demand, Evicted, Gone, Progress, Victims};
 use replication::sync::Changed;
 use slot::{Slot, SlotSet};

@@ -30,7 +30,7 @@ mod stateful;
 mod undo;
 
 use crate::admission::ScriptRights;
-use crate::{after_command, begin_command, Engine, Found, How, Outcome};
+use crate::{Engine, Found, How, Outcome, after_command, begin_command};
 use begin::Begun;
 pub(crate) use call::is_callable;
 use commands::facts::SlowScript;
@@ -47,7 +47,7 @@ use resume::{Next, STEP_WORK};
 use rollback::Rollback;
 use script::{Scripting, Sha};
 use slot::Slot;
-pub(crate) use stateful::{Stateful, KEEPER};
+pub(crate) use stateful::{KEEPER, Stateful};
 use std::collections::BTreeMap;
 use undo::Undo;
 

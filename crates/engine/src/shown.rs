@@ -4,7 +4,7 @@
 //! that is refused shows nothing, unless the refusal tells that a key is gone. No command on a replica shows anything.
 
 use crate::{Engine, Found};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use commands::table::{Flags, ScriptCall, Trait};
 use commands::{Command, CommandError, Run, Session};
 use replication::sync::{Changed, Shown, Stage};

@@ -4,8 +4,8 @@
 //! is one comparison for each command. The commands of a share are measured by the core of their connection, which alone knows
 //! the client and has all parts of a reply.
 
-use super::long_replies::is_of_share;
 use super::Engine;
+use super::long_replies::is_of_share;
 use commands::command_log::LogKind;
 use commands::table::Flags;
 use commands::{Command, ReplyMode, Session};

@@ -36,7 +36,7 @@ mod writer;
 
 use super::{Engine, LentCore};
 use crate::{Hold, Reading};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use commands::facts::Scale;
 use commands::table::Trait;
 use commands::{Command, Now};
@@ -47,7 +47,7 @@ use keyspace::{Entry, Key, Keyspace, Pinned};
 use output::{HugeStep, Output, Pace, Source};
 use replication::CoreLog;
 use resp::Args;
-use slot::{home_of, Slot, SlotSet};
+use slot::{Slot, SlotSet, home_of};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use walk::Walk;

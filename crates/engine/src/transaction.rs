@@ -5,7 +5,7 @@
 //! A script may find that it needs keys of other cores. So a transaction with scripts is *tried*, if it names one slot and all its
 //! commands can be undone. If the trial fails, EXEC is planned again, and gets all keys of the node.
 
-use super::{after_command, begin_command, CoreState, Engine, Found, How, KeysAre, Outcome, Request, Shut};
+use super::{CoreState, Engine, Found, How, KeysAre, Outcome, Request, Shut, after_command, begin_command};
 use commands::{CommandError, Later, ReplyMode, Run, Session, Transaction};
 use resp::{Args, Reply};
 use slot::Slot;

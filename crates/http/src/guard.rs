@@ -12,10 +12,11 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 pub fn guard<'a>(request: &Request, mut names: impl Iterator<Item = &'a [u8]>) -> Result<(), Response> {
     let refused = |why| Err(Response::text(Status::Forbidden, why));
     // Only HTTP/1.0 may lack the header, and no browser speaks that.
-    if let Some(host) = request.header("host").map(without_port) {
-        if !is_fixed(host) && !names.any(|pattern| matches(pattern, host)) {
-            return refused("This host name is unknown. Use an IP address, or add the name to admin-hosts.");
-        }
+    if let Some(host) = request.header("host").map(without_port)
+        && !is_fixed(host)
+        && !names.any(|pattern| matches(pattern, host))
+    {
+        return refused("This host name is unknown. Use an IP address, or add the name to admin-hosts.");
     }
     match is_from_elsewhere(request) {
         true => refused("Pages of other sites may not use this port."),

@@ -78,7 +78,7 @@ impl Request {
                 return Err(Response::text(
                     Status::MethodNotAllowed,
                     "This port only reads: use GET or HEAD.",
-                ))
+                ));
             }
         };
         let Some(target) = parsed.path.filter(|target| target.starts_with('/')) else {

@@ -245,11 +245,7 @@ impl<'a> Cursor<'a> {
 
     #[inline]
     fn value_start(&self) -> usize {
-        if self.text[0] == b'{' {
-            string_end(self.text, self.at) + 1
-        } else {
-            self.at
-        }
+        if self.text[0] == b'{' { string_end(self.text, self.at) + 1 } else { self.at }
     }
 
     fn groups_from(&self, start: usize) -> Groups<'a> {

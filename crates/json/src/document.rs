@@ -4,7 +4,7 @@ use crate::compact::{self, TEXT_MAX};
 use crate::parse::{Parsed, Parser, Spelling};
 use crate::tree::Node;
 use crate::view::Form;
-use crate::{limits, Error, Json};
+use crate::{Error, Json, limits};
 use datatypes::extension::{
     Compact, Extension, ExtensionRef, Field, Fields, Format, Invalid, Kind, Loaded, Unfinished, Value,
 };

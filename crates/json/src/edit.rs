@@ -5,9 +5,9 @@
 //! 3. Applying cannot fail: the plan has checked the limits.
 
 use crate::compact::{self, Cursor, Groups, TEXT_MAX};
-use crate::document::{view, Document, FORM};
+use crate::document::{Document, FORM, view};
 use crate::tree::Node;
-use crate::{limits, text, Error, Json};
+use crate::{Error, Json, limits, text};
 use datatypes::extension::{Extension, Undo, Value};
 use smallvec::SmallVec;
 use std::borrow::Cow;

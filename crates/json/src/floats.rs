@@ -2,7 +2,7 @@
 //!
 //! A document is text, so a narrow type would save nothing. Numbers have to fit into the type, and are not rounded to it.
 
-use crate::{text, Error, Fragment, Number};
+use crate::{Error, Fragment, Number, text};
 
 /// A type of floating-point numbers.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,6 +1,6 @@
 //! Text for people: the options INDENT, NEWLINE and SPACE of JSON.GET.
 
-use crate::{text, Budget, Error};
+use crate::{Budget, Error, text};
 
 /// What is put between the parts of a text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

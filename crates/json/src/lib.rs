@@ -35,7 +35,7 @@ mod write;
 mod tests;
 
 pub use compare::position;
-pub use document::{check_invariants, parse_document, view, view_large, KIND};
+pub use document::{KIND, check_invariants, parse_document, view, view_large};
 pub use edit::{Edits, Reversal};
 pub use error::Error;
 pub use floats::FloatType;

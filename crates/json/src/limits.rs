@@ -1,7 +1,7 @@
 //! The limits of documents and paths, and the budget that keeps one command within them.
 
-use crate::path::Patterns;
 use crate::Error;
+use crate::path::Patterns;
 
 /// The most arrays and objects that lie within each other. This bounds every recursion over a value.
 pub const DEPTH: usize = 128;

@@ -8,8 +8,8 @@
 //! 1. The parser does not recurse, and can pause before any value.
 //! 2. Of two members with one name, the first gives the place and the last gives the value.
 
-use crate::tree::{Container, Node, ITEM_MAX};
-use crate::{limits, text, Error, Json, Number};
+use crate::tree::{Container, ITEM_MAX, Node};
+use crate::{Error, Json, Number, limits, text};
 use jiter::{Jiter, JiterError, Peek};
 use smallvec::SmallVec;
 use std::ops::Range;
@@ -201,11 +201,7 @@ impl Parser {
     }
 
     fn limit(&self) -> usize {
-        if self.wide.is_empty() {
-            self.text_max
-        } else {
-            ITEM_MAX
-        }
+        if self.wide.is_empty() { self.text_max } else { ITEM_MAX }
     }
 
     fn begin(&mut self, bracket: u8) -> Result<(), Stop> {

@@ -21,7 +21,7 @@ mod valkey;
 
 use crate::edit::Place;
 use crate::write::Dispute;
-use crate::{limits, Budget, Error, Json, Origin};
+use crate::{Budget, Error, Json, Origin, limits};
 use select::Search;
 use smallvec::SmallVec;
 use syntax::{Expression, Segment, Segments, Selector};

@@ -18,7 +18,7 @@ pub use container::{Container, Items};
 use crate::edit::Change;
 use crate::parse::{Parsed, Parser, Spelling};
 use crate::view::Form;
-use crate::{text, Json};
+use crate::{Json, text};
 use datatypes::footprint::of_vector;
 use datatypes::gather::Gathering;
 

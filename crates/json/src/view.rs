@@ -4,7 +4,7 @@
 
 use crate::compact::{Cursor, Groups};
 use crate::tree::{Container, Items, Leaf};
-use crate::{text, Number};
+use crate::{Number, text};
 use std::borrow::Cow;
 
 /// The type of a value.

@@ -11,7 +11,7 @@ mod portable;
 
 use crate::edit::{Bytes, Change, Edits, Place};
 use crate::path::{Located, Path};
-use crate::{limits, text, Arithmetic, Budget, Error, Fragment, Json, Number, Origin, Type};
+use crate::{Arithmetic, Budget, Error, Fragment, Json, Number, Origin, Type, limits, text};
 use smallvec::SmallVec;
 
 pub(crate) use portable::Dispute;

@@ -15,11 +15,11 @@
 //! command makes, if it has a full list of bigger ones.
 
 use crate::cursor::Cursor;
-use crate::keyspace::{follow_swap, Keyspace};
-use crate::place::{hash, Place};
+use crate::keyspace::{Keyspace, follow_swap};
+use crate::place::{Place, hash};
 use crate::record::Record;
 use crate::value::ValueType;
-use slot::{Slot, SLOTS};
+use slot::{SLOTS, Slot};
 
 /// Keys that take at most so many bytes are never listed.
 const LEAST_BIG: usize = 1024;

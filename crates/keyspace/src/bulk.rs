@@ -7,12 +7,12 @@
 //! The keys of a file may come in any order, so nearly each of them needs a part of a table that is in no cache. Here
 //! [`AHEAD`] keys wait for these parts at the same time, rather than one after the other.
 
+use crate::Entry;
 use crate::keyspace::Keyspace;
 use crate::memory::MAX_SLAB;
 use crate::place::Place;
 use crate::record::{Draft, Unlinked};
 use crate::value::{AccessClock, NewValue};
-use crate::Entry;
 
 /// How many keys wait: enough to hide the time that memory takes.
 const AHEAD: usize = 16;

@@ -138,11 +138,7 @@ pub(crate) fn give_back_within(buffer: &mut Vec<u8>, from: usize, len: usize) ->
     // anonymous private mappings.
     let behind = unsafe { give_pages_back(NonNull::from(piece).cast(), length) };
     // A page that lies partly in this piece goes with the next one.
-    if end == capacity {
-        end
-    } else {
-        behind - address
-    }
+    if end == capacity { end } else { behind - address }
 }
 
 #[cfg(not(miri))]
@@ -159,7 +155,7 @@ use by_allocator::Pages;
 #[cfg(miri)]
 mod by_allocator {
     use super::*;
-    use std::alloc::{alloc_zeroed, dealloc, Layout};
+    use std::alloc::{Layout, alloc_zeroed, dealloc};
 
     fn layout() -> Layout {
         Layout::from_size_align(CHUNK, CHUNK).expect("powers of two")

@@ -10,7 +10,7 @@
 //! exactly once.
 
 use crate::place::Place;
-use slot::{Slot, SLOTS};
+use slot::{SLOTS, Slot};
 
 pub(crate) const PREFIX_BITS: u32 = 38;
 
@@ -38,11 +38,7 @@ impl Cursor {
 
     /// Returns the start of a slot, or the end if the number is past the last slot.
     pub const fn at_slot(number: u16) -> Cursor {
-        if number >= SLOTS {
-            Cursor(0)
-        } else {
-            Cursor((number as u64) << PREFIX_BITS)
-        }
+        if number >= SLOTS { Cursor(0) } else { Cursor((number as u64) << PREFIX_BITS) }
     }
 
     /// Returns the cursor at which the iteration visits a key.

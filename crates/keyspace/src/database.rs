@@ -6,7 +6,7 @@
 use crate::labels::Labels;
 use crate::table::Table;
 use crate::volatile::{PartlyVolatile, Volatility};
-use slot::{Slot, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot};
 use std::ops::{Index, IndexMut};
 
 /// How many slots a group has.

@@ -17,12 +17,12 @@
 
 use crate::database::{Database, GROUP};
 use crate::keyspace::Moves;
-use crate::memory::{Arena, Memory, MAX_SLAB};
-use crate::place::{hash, Place};
+use crate::memory::{Arena, MAX_SLAB, Memory};
+use crate::place::{Place, hash};
 use crate::table::MOVED_IN_A_STEP;
 use crate::value::Progress;
 use datatypes::gather::{Gathering, IsSparse};
-use slot::{Slot, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot};
 
 /// Chunks that one call looks at, except while it walks the tables.
 const CHUNKS: usize = 64;
@@ -254,7 +254,7 @@ impl Round {
                 None => self.next = NextStep::MoveBlocks { db: 0, slot: 0, at: 0 },
             },
             NextStep::MoveBlocks { .. } if !self.boxed.is_empty() => {
-                return self.gather_value(memory, tables, budget, home, progress)
+                return self.gather_value(memory, tables, budget, home, progress);
             }
             NextStep::MoveBlocks { db, slot, at } => {
                 memory.sparse = self.sparse;

@@ -4,8 +4,8 @@
 //!     drop_slot_for_naming --> its tables wait here --name_dropped, in steps--> garbage
 //! ```
 
-use crate::removed::RemovedTable;
 use crate::Keyspace;
+use crate::removed::RemovedTable;
 use slot::Slot;
 
 impl Keyspace {

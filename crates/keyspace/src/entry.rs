@@ -3,7 +3,7 @@
 use crate::compress::Decompressed;
 use crate::keyspace::Keyspace;
 use crate::memory::block_of;
-use crate::record::{buffer_memory, Record};
+use crate::record::{Record, buffer_memory};
 use crate::value::{AccessClock, OwnedRecord, OwnedValue, ValueRef, ValueType};
 use compression::Savings;
 use datatypes::extension::ExtensionRef;

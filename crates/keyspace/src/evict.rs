@@ -16,7 +16,7 @@ use crate::notes::Noted;
 use crate::record::Record;
 use crate::value::LFU_CREDIT;
 pub(crate) use sample::Sample;
-use sample::{count_in, Candidate};
+use sample::{Candidate, count_in};
 use slot::Slot;
 use std::cmp::Reverse;
 

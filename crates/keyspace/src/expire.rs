@@ -14,18 +14,18 @@
 //!    expired fields are left, the walk stays at that hash prefix and goes on with them the next time.
 //! 5. The same holds for the messages that a stream remembers of its producers. Nobody is told when they are removed.
 
+use crate::ValueType;
 use crate::database::GROUP;
 use crate::edit::Stored;
 use crate::keyspace::Keyspace;
 use crate::notes::Noted;
-use crate::place::{hash, Key, Place};
+use crate::place::{Key, Place, hash};
 use crate::record::Record;
 use crate::spot::Spot;
 use crate::value::Progress;
-use crate::ValueType;
 use datatypes::hash::Hash;
 use datatypes::stream::Stream;
-use slot::{Slot, SLOTS};
+use slot::{SLOTS, Slot};
 use std::collections::BTreeMap;
 
 /// What active expiry removed.

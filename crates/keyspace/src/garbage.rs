@@ -7,6 +7,7 @@
 //! ([`Keyspace::keep_pace_with_garbage`]). Keys and garbage together then take no more than the keys alone have taken, and a command that only
 //! deletes stays quick.
 
+use crate::Keyspace;
 use crate::chunk::give_back_within;
 use crate::labels::SlotLabels;
 use crate::memory::MemoryId;
@@ -14,7 +15,6 @@ use crate::record::Boxed;
 use crate::removed::{Removed, RemovedTable};
 use crate::reuse::Reusable;
 use crate::table::Table;
-use crate::Keyspace;
 use datatypes::collection::Large;
 use slot::Slot;
 use std::sync::Arc;

@@ -12,7 +12,7 @@ pub use walk::{LabelWalk, Walked};
 use crate::database::{GROUP, GROUPS};
 use crate::entry::Entry;
 use crate::keyspace::Keyspace;
-use crate::place::{hash, Place};
+use crate::place::{Place, hash};
 use crate::record::Record;
 use crate::value::{ValueRef, ValueType};
 use datatypes::extension::{ExtensionRef, Label};

@@ -17,7 +17,7 @@ use crate::observer::Change;
 use crate::pin;
 use crate::table::Table;
 use crate::watch::{Interest, Watch};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use slot::{Slot, SlotSet};
 
 /// The keys of one slot in all databases, on their way to another core. They must arrive at one: a `LentSlot` that is

@@ -49,7 +49,7 @@ pub use adaptive::{Misses, SIZES};
 pub use biggest::BigKey;
 pub use bulk::Bulk;
 pub use chunk::has_room;
-pub use compress::{Compressed, Source, Stepped, COPIES_LEEWAY};
+pub use compress::{COPIES_LEEWAY, Compressed, Source, Stepped};
 pub use compression::{Room, Settings as CompressionSettings, Training};
 pub use cursor::Cursor;
 pub use edit::{Edit, Stored, WrongType};
@@ -57,7 +57,7 @@ pub use entry::Entry;
 pub use evict::{Beside, Demand, Evicted, Victims, Worth};
 pub use expire::{ExpiryPlace, Gone};
 pub use keyspace::{
-    follow_swap, Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched,
+    Chunk, ExpiredKey, FreeChain, Keyspace, Mark, MemoryUse, Moves, Setup, Stats, Touched, follow_swap,
 };
 pub use labels::{LabelWalk, Term, Walked};
 pub use lend::{LentKeys, LentSlot};
@@ -65,7 +65,7 @@ pub use memory::NodeMemory;
 pub use notes::{Note, Noted};
 pub use observer::Change;
 pub use pin::{Pin, Pinned};
-pub use place::{are_equal, hash, locate_in, Key, Place};
+pub use place::{Key, Place, are_equal, hash, locate_in};
 pub use removed::{Removed, RemovedKey, RemovedTable};
 pub use sizes::Sizes;
 pub use slice::Slice;
@@ -73,8 +73,8 @@ pub use spot::Spot;
 pub use table::{prefetch, prefetch_for_write};
 pub use tally::KeyCounts;
 pub use value::{
-    AccessClock, Form, NewValue, OwnedRecord, OwnedValue, Progress, Readable, Replaced, StrRef, ValueRef,
-    ValueType, INLINE_MAX,
+    AccessClock, Form, INLINE_MAX, NewValue, OwnedRecord, OwnedValue, Progress, Readable, Replaced, StrRef,
+    ValueRef, ValueType,
 };
 pub use view::{Access, Expired, ExpiryChange, Touch, View};
 pub use volatile::PartlyVolatile;

@@ -28,10 +28,10 @@ mod node;
 mod slab;
 
 pub(crate) use arena::Arena;
-pub(crate) use heap::{Heap, Holds, GRANULE, MAX_HEAP};
+pub(crate) use heap::{GRANULE, Heap, Holds, MAX_HEAP};
 pub(crate) use node::MemoryId;
 pub use node::NodeMemory;
-pub(crate) use slab::{Slab, MAX_SLAB};
+pub(crate) use slab::{MAX_SLAB, Slab};
 
 use crate::chunk::Chunk;
 use crate::compress::{Compressed, Decompressed};
@@ -39,9 +39,9 @@ use crate::keyspace::MemoryUse;
 use compression::Savings;
 use datatypes::footprint::allocated;
 use datatypes::gather::IsSparse;
-use slot::{Slot, SLOTS_IN_A_ROW, SLOT_COUNT};
-use std::alloc::{alloc, dealloc, handle_alloc_error, Layout};
-use std::ptr::{null_mut, NonNull};
+use slot::{SLOT_COUNT, SLOTS_IN_A_ROW, Slot};
+use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
+use std::ptr::{NonNull, null_mut};
 
 /// Blocks that a core takes back at once when a chain of them arrives: each may miss the cache.
 const TAKEN_BACK_AT_ONCE: usize = 256;

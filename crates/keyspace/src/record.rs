@@ -25,8 +25,8 @@
 mod tag;
 
 use crate::entry::Entry;
-use crate::memory::{same_block, Memory};
-use crate::value::{AccessClock, Form, NewValue, OwnedValue, StrRef, ValueRef, INLINE_MAX};
+use crate::memory::{Memory, same_block};
+use crate::value::{AccessClock, Form, INLINE_MAX, NewValue, OwnedValue, StrRef, ValueRef};
 use crate::volatile::Volatility;
 use compression::{Savings, State};
 use datatypes::collection::{Large, Parts, ValueType};
@@ -38,7 +38,7 @@ use datatypes::list::ListRef;
 use datatypes::set::SetRef;
 use datatypes::sorted_set::SortedSetRef;
 use datatypes::stream::StreamRef;
-use std::ptr::{null_mut, NonNull};
+use std::ptr::{NonNull, null_mut};
 use std::sync::Arc;
 use tag::TAG;
 pub(crate) use tag::{Header, Tag};
@@ -422,11 +422,7 @@ impl Record {
 
     #[inline]
     fn front(self) -> usize {
-        if self.is_boxed() {
-            BOXED_FRONT
-        } else {
-            INLINE_FRONT
-        }
+        if self.is_boxed() { BOXED_FRONT } else { INLINE_FRONT }
     }
 
     /// Returns the offset of the key's length.

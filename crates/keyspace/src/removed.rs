@@ -8,14 +8,14 @@
 //! 2. A pinned value leaves its record when its table is removed. It is handed over apart, and its record must not be read.
 //! 3. A table may wait to be named, too (`dropped.rs`). Whoever is done with it last puts it into the garbage.
 
+use crate::Keyspace;
 use crate::cursor::{Cursor, PREFIX_BITS};
 use crate::entry::Entry;
 use crate::memory::MemoryId;
-use crate::place::{hash, Key, Place};
+use crate::place::{Key, Place, hash};
 use crate::record::{Boxed, Record};
 use crate::table::Table;
 use crate::value::{AccessClock, OwnedValue};
-use crate::Keyspace;
 use slot::Slot;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

@@ -24,11 +24,11 @@ mod invariants;
 mod segment;
 
 use crate::keyspace::Moves;
-use crate::memory::{Memory, GRANULE};
+use crate::memory::{GRANULE, Memory};
 use crate::place::are_equal;
 use crate::record::{Record, Unlinked};
 use crate::volatile::PartlyVolatile;
-use segment::{granules_for, limit_of, tag_of, Segment, MOST_GRANULES};
+use segment::{MOST_GRANULES, Segment, granules_for, limit_of, tag_of};
 use std::ptr::NonNull;
 
 /// Bits of the hash that a node consumes at most. Such a node has 4 KB, and with one level of nodes below it a table
@@ -474,11 +474,7 @@ impl Table {
                 f(hash, record);
             });
         }
-        if at >> PREFIX_BITS != 0 || seen < budget {
-            1 << PREFIX_BITS
-        } else {
-            at
-        }
+        if at >> PREFIX_BITS != 0 || seen < budget { 1 << PREFIX_BITS } else { at }
     }
 
     fn walk_segment(

@@ -2,21 +2,17 @@
 
 use crate::twin::Twin;
 use crate::{
-    locate_in, Access, AccessClock, Cursor, ExpiryChange, Form, Key, Keyspace, Mark, NewValue, NodeMemory,
-    Replaced, Setup, Touch, View,
+    Access, AccessClock, Cursor, ExpiryChange, Form, Key, Keyspace, Mark, NewValue, NodeMemory, Replaced,
+    Setup, Touch, View, locate_in,
 };
-use slot::{Slot, SLOTS};
+use slot::{SLOTS, Slot};
 use std::collections::{BTreeMap, BTreeSet};
 
 const SEED: u64 = 11;
 
 /// Returns `count`, or under Miri, which takes a thousand times as long, `under_miri`.
 pub(crate) fn many(count: u64, under_miri: u64) -> u64 {
-    if cfg!(miri) {
-        under_miri
-    } else {
-        count
-    }
+    if cfg!(miri) { under_miri } else { count }
 }
 
 fn keyspace() -> Keyspace {

@@ -7,7 +7,7 @@
 //!
 //! A record has the text of a ledger of settings, and no other node gets it.
 
-use crate::{key, Book, Damaged, Entry, Ledger};
+use crate::{Book, Damaged, Entry, Ledger, key};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -10,7 +10,7 @@
 //!     end
 //! ```
 
-use crate::{key, Entry, Ledger, LAST_STAMP};
+use crate::{Entry, LAST_STAMP, Ledger, key};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use syntax::arguments;
@@ -123,7 +123,7 @@ impl Book {
         let (kind, name, thing) = match (self, text(0)?, words.get(2..)?) {
             (_, "digest", []) => return hash(1).map(|digest| contents.digest = Some(digest)),
             (Book::Settings | Book::Indexes, "lacks", []) => {
-                return contents.summary.replace(BTreeMap::new()).is_none().then_some(())
+                return contents.summary.replace(BTreeMap::new()).is_none().then_some(());
             }
             (Book::Settings | Book::Indexes, "has", [_, _, name]) => {
                 contents.summary.as_mut()?.insert(key(text(3)?, name), (stamp()?, hash(2)?));

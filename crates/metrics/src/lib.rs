@@ -15,8 +15,8 @@
 mod fields;
 mod text;
 
-use commands::report::{Report, Value};
 use commands::Table;
+use commands::report::{Report, Value};
 use fields::Metric;
 use std::fmt::Display;
 use text::{Kind, Text};

@@ -15,8 +15,8 @@
 //!
 //! Not here: the keys of the snapshot, which the shell sends between the cut and [`Export::handle_snapshot_end`].
 
-use crate::{Job, Progress, State, Step, CANCELLED};
-use resp::{for_each_command, write_command, Login};
+use crate::{CANCELLED, Job, Progress, State, Step};
+use resp::{Login, for_each_command, write_command};
 use std::collections::VecDeque;
 
 /// How often the target gets an ACK.

@@ -16,4 +16,4 @@ mod step;
 
 pub use jobs::{Job, Jobs, Operation, Progress, State};
 pub use ranges::{RangesError, SlotRanges};
-pub use step::{Step, StepError, CANCELLED, FAREWELL, NAME_LEN};
+pub use step::{CANCELLED, FAREWELL, NAME_LEN, Step, StepError};

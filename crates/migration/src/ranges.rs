@@ -1,6 +1,6 @@
 //! The slots of a job, as ranges in the order in which the operator has typed them.
 
-use resp::{parse_integer, Args};
+use resp::{Args, parse_integer};
 use slot::{Slot, SlotRange, SlotSet};
 use std::fmt;
 

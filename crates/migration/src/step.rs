@@ -1,7 +1,7 @@
 //! The messages on the link of a job: CLUSTER SYNCSLOTS with a word.
 
 use crate::{RangesError, SlotRanges};
-use resp::{write_command, Args};
+use resp::{Args, write_command};
 use std::time::Duration;
 
 /// The length of the name of a job, and of a node.

@@ -3,9 +3,9 @@
 //! The columns are checked and copied once for each frame, but for the texts: these stay where they are, and keys and
 //! strings are borrowed from them.
 
+use crate::Corrupt;
 use crate::frame::Frame;
 use crate::v1::{ArchivedContents, ArchivedEntries, ArchivedKind, ArchivedRun, LONG};
-use crate::Corrupt;
 use slot::Slot;
 use std::ops::Range;
 

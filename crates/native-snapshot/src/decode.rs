@@ -7,19 +7,19 @@
 //!
 //! Fields of a hash that have expired are read like all others, because only the caller knows the time.
 
+use crate::Corrupt;
 use crate::columns::Input;
 use crate::decode_extension::ExtensionDecoder;
 use crate::decode_stream::StreamDecoder;
 use crate::v1::{ArchivedKind, NONE};
-use crate::Corrupt;
-use datatypes::hash::{Hash, SetExpiry, LATEST_EXPIRY};
+use datatypes::hash::{Hash, LATEST_EXPIRY, SetExpiry};
 use datatypes::list::{List, Quicklist};
 use datatypes::listpack::Listpack;
 use datatypes::set::Set;
 use datatypes::sorted_set::SortedSet;
 use datatypes::stored::Nodes;
 use rdb::read::Reader;
-use rdb::{kind, write, Corrupt as WrongValue, Limits, Value};
+use rdb::{Corrupt as WrongValue, Limits, Value, kind, write};
 
 /// How many bytes of the budget an element costs in addition to its own.
 const ELEMENT_COST: usize = 32;
@@ -70,7 +70,7 @@ impl Decoder {
         loop {
             match self {
                 Decoder::Extension(value) if value.has_all() => {
-                    return Ok(value.build(budget)?.map(Value::Extension))
+                    return Ok(value.build(budget)?.map(Value::Extension));
                 }
                 _ => {}
             }

@@ -1,10 +1,10 @@
 //! Reading the value of a further type from columns. [`Kind::Extension`](crate::v1::Kind::Extension) tells the order of the items.
 
+use crate::Corrupt;
 use crate::columns::Input;
 use crate::decode::LongText;
-use crate::Corrupt;
 use datatypes::extension::{Extension, ReadField};
-use rdb::module::{tag, Assembly};
+use rdb::module::{Assembly, tag};
 use rdb::{Limits, ModuleId};
 
 /// A value of which some fields are read.

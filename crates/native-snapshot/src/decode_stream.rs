@@ -1,9 +1,9 @@
 //! Reading a stream from columns. [`Kind::Stream`](crate::v1::Kind::Stream) tells the order of the items.
 //! `datatypes::stream` checks the contents; this file only names the error.
 
+use crate::Corrupt;
 use crate::columns::Input;
 use crate::v1::NONE;
-use crate::Corrupt;
 use datatypes::stored::Nodes;
 use datatypes::stream::{ConsumerId, Counters, GroupMut, Stream, StreamId, Window};
 use rdb::Limits;

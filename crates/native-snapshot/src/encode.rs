@@ -13,9 +13,9 @@ use datatypes::hash::HashRef;
 use datatypes::list::{ListRef, NodeRef};
 use datatypes::set::SetRef;
 use datatypes::sorted_set::SortedSetRef;
-use rdb::module::{tag, ModulePart};
-use rdb::walk::{Sink, StreamPart, Walk};
 use rdb::ValueRef;
+use rdb::module::{ModulePart, tag};
+use rdb::walk::{Sink, StreamPart, Walk};
 
 /// Longer strings are written in texts of this length.
 const WHOLE: usize = 32 << 10;

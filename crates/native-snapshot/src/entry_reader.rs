@@ -5,11 +5,11 @@
 //!                                                \--> value of several elements --> rest in the next frame --> entry
 //! ```
 
+use crate::Corrupt;
 use crate::columns::{Columns, Input, Location};
 use crate::decode::{self, Decoder};
 use crate::frame::{Frame, Split};
 use crate::v1::ArchivedKind;
-use crate::Corrupt;
 use rdb::file::{Content, Entry, Usage};
 use rdb::{Limits, Value};
 use slot::Slot;

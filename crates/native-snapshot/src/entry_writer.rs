@@ -3,8 +3,8 @@
 use crate::encode::Encoder;
 use crate::frame_writer::FrameWriter;
 use crate::v1::Kind;
-use rdb::file::Usage;
 use rdb::ValueRef;
+use rdb::file::Usage;
 
 /// Writes entries to frames. Its interface is that of `rdb::file::EntryWriter`, but for the end of a part.
 pub struct EntryWriter {

@@ -1,7 +1,7 @@
 //! What a file tells about itself, in memory.
 
 use crate::frame::{self, Frame};
-use crate::{v1, Corrupt};
+use crate::{Corrupt, v1};
 
 /// What a file tells about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Writing the beginning and the end of a file.
 
 use crate::frame::{self, Frame, Split};
-use crate::{v1, Corrupt, Facts, MAGIC, VERSION, WITH_EXTENSIONS, WITH_PRODUCERS};
+use crate::{Corrupt, Facts, MAGIC, VERSION, WITH_EXTENSIONS, WITH_PRODUCERS, v1};
 use rdb::Newer;
 
 /// Writes the bytes before and after the parts, and counts what is in the parts.

@@ -4,14 +4,14 @@
 //!     head  |  slots 2*n  |  checksum 4 of head and slots  |  contents
 //! ```
 
-use crate::v1::{ArchivedContents, ArchivedHead, Contents, Head};
 use crate::Corrupt;
-use rkyv::api::high::{to_bytes_in, HighSerializer, HighValidator};
+use crate::v1::{ArchivedContents, ArchivedHead, Contents, Head};
+use rkyv::api::high::{HighSerializer, HighValidator, to_bytes_in};
 use rkyv::bytecheck::CheckBytes;
 use rkyv::rancor::Failure;
 use rkyv::ser::allocator::ArenaHandle;
 use rkyv::{Portable, Serialize};
-use slot::{Slot, SLOTS};
+use slot::{SLOTS, Slot};
 
 /// The length of a head.
 const HEAD: usize = size_of::<ArchivedHead>();
@@ -71,7 +71,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Returns the slots in which the keys of the frame lie, in order.
-    pub fn slots(&self) -> impl Iterator<Item = Slot> + 'a {
+    pub fn slots(&self) -> impl Iterator<Item = Slot> + use<'a> {
         self.slot_numbers().filter_map(Slot::new)
     }
 
@@ -82,7 +82,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Returns the cores that need the frame: the homes of its slots, in order.
-    pub fn homes(&self, cores: u8) -> impl Iterator<Item = u8> {
+    pub fn homes(&self, cores: u8) -> impl Iterator<Item = u8> + use<> {
         let mut needs = [false; u8::MAX as usize];
         self.slots().for_each(|slot| needs[usize::from(slot::home_of(slot, cores))] = true);
         (0..cores).filter(move |&core| needs[usize::from(core)])
@@ -112,7 +112,7 @@ impl<'a> Frame<'a> {
         access(self.contents)
     }
 
-    fn slot_numbers(&self) -> impl Iterator<Item = u16> + 'a {
+    fn slot_numbers(&self) -> impl Iterator<Item = u16> + use<'a> {
         self.slots.as_chunks().0.iter().map(|bytes| u16::from_le_bytes(*bytes))
     }
 }

@@ -1,7 +1,7 @@
 //! Gathering keys and values in columns, and writing these as a frame once they are enough.
 
 use crate::frame;
-use crate::v1::{ColumnOffsets, Contents, Entries, Kind, Run, LONG};
+use crate::v1::{ColumnOffsets, Contents, Entries, Kind, LONG, Run};
 use slot::Slot;
 
 /// A frame is written when its columns have so many bytes. Readers get one element more at most, so this bounds what a

@@ -12,8 +12,8 @@
 use crate::frame::{Frame, Split};
 use crate::v1::{ArchivedContents, ArchivedEnd};
 use crate::{Corrupt, EntryReader, Facts, MAGIC, START, VERSION, WITH_EXTENSIONS};
-use rdb::file::Entry;
 use rdb::Limits;
+use rdb::file::Entry;
 use std::ops::Range;
 
 /// Something in a file.

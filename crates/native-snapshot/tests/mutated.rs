@@ -1,7 +1,7 @@
 //! Files with wrong bytes and right checksums. They must be read or refused, in whatever pieces they come.
 
 use crate::support::sealed::{check, contents, seal};
-use crate::support::{facts, one_of_each, write, Key};
+use crate::support::{Key, facts, one_of_each, write};
 use native_snapshot::v1::Entries;
 use proptest::prelude::*;
 use proptest::sample::Index;

@@ -1,7 +1,7 @@
 //! Keys with values of every type are written by several writers and read by several cores. They must be the same, in
 //! the same encoding.
 
-use crate::support::{expected, facts, limits, one_of_each, read, write, Key};
+use crate::support::{Key, expected, facts, limits, one_of_each, read, write};
 use datatypes::hash::{Hash, SetExpiry};
 use datatypes::list::{End, List};
 use datatypes::set::Set;
@@ -10,8 +10,8 @@ use datatypes::stream::{self, NewId, Stream, StreamId};
 use native_snapshot::{Corrupt, Facts};
 use proptest::prelude::*;
 use proptest::sample::Index;
-use rdb::file::Usage;
 use rdb::Value;
+use rdb::file::Usage;
 
 /// A string as collections hold them.
 fn word() -> impl Strategy<Value = Vec<u8>> {

@@ -1,6 +1,6 @@
 //! What is good in a damaged file is found, and nothing that was not written.
 
-use crate::support::{expected, facts, limits, one_of_each, shown, write, Shown};
+use crate::support::{Shown, expected, facts, limits, one_of_each, shown, write};
 use native_snapshot::{Salvaged, Salvager};
 use proptest::prelude::*;
 use proptest::sample::Index;

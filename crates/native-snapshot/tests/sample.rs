@@ -1,7 +1,7 @@
 //! The bytes of each version, which are on the disks of users. If this test fails after an update of a dependency or a
 //! change of `v1`, that must be undone: files that are there would not be read, or read as something else.
 
-use crate::support::{expected, facts, one_of_each, read, write, Key};
+use crate::support::{Key, expected, facts, one_of_each, read, write};
 use datatypes::stream::{StreamId, Window};
 use rdb::Value;
 

@@ -67,7 +67,7 @@ pub use crate::replication::loading::{
 pub use ::replication::log::Sealed;
 pub use commands::Now;
 pub use engine::{
-    BusLoad, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SNAPSHOT_AHEAD,
+    BusLoad, Random, SNAPSHOT_AHEAD, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally,
 };
 pub use ids::ConnId;
 pub use message::{Cut, Message};

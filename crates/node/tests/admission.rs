@@ -1,6 +1,6 @@
 //! The rules of a user hold on every way by which a command can come.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use config::Config;
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! How busy each core is, as INFO tells it, and for how long an idle one sleeps.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 
 /// What `INFO cores` says of each core: the part of the last second for which it was busy, and had a processor.
 fn busy(node: &mut Node) -> Vec<String> {

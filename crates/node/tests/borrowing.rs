@@ -1,6 +1,6 @@
 //! What needs keys of several cores shares the time for which the cores wait for each other.
 
-use crate::harness::{self, key_of, Node};
+use crate::harness::{self, Node, key_of};
 
 /// Returns in how many turns of all cores clients 0 and 2 of core 0 are answered, who send these lines together.
 fn turns(lines: &[&[String]]) -> usize {

@@ -1,6 +1,6 @@
 //! The buffer budget: who waits for memory, who is closed, and what it costs the keys.
 
-use crate::harness::{brief, key_of, Node};
+use crate::harness::{Node, brief, key_of};
 use commands::budget::{Balance, Budget, Buffers, Claim, Holding, Overdrawn, Use};
 use node::{ConnId, Output};
 use std::sync::Arc;

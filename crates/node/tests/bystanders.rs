@@ -1,6 +1,6 @@
 //! Keys and clients that a piece of work does not concern are passed over, and nothing else is.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 
 #[test]
 fn a_new_entry_fetches_one_waiting_consumer_of_each_group() {

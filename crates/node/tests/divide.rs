@@ -1,6 +1,6 @@
 //! Pipelines over keys of several cores answer what one core answers.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use node::Random;
 
 const KEYS: [&str; 9] = ["a", "b", "c", "d", "e", "g", "i", "m", "k"];

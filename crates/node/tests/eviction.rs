@@ -1,6 +1,6 @@
 //! `maxmemory` on many cores, while they park and wake, and while slots are locked.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use commands::statistics::WaitReason;
 use node::{Core, Elsewhere};
 

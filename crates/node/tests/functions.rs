@@ -1,6 +1,6 @@
 //! What outlives a script or function on a node with several cores: variables, settings, seeds and lines of the log.
 
-use crate::harness::{key_among, Node};
+use crate::harness::{Node, key_among};
 use node::Output;
 
 /// `ticket` counts its calls, takes `args[1]` rounds, and increments its keys and the key `args[2]`.

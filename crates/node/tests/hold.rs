@@ -1,6 +1,6 @@
 //! Writes that the control plane holds back wait, in order, and are planned anew when they are let go.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use cluster::Cluster;
 use node::{Errand, FromControl, HeldBy, ToCluster, ToControl, WritesHeld};
 use resp::OwnedBatch;

@@ -133,7 +133,9 @@ fn a_build_pauses_at_the_limit_and_goes_on_when_there_is_room() {
     limit(&mut node, most, "noeviction");
     assert_eq!(reply(&mut node, LARGE), "+OK");
     assert!(reply(&mut node, COUNT).starts_with("-OOM the index is incomplete"));
-    assert!(reply(&mut node, "EVAL \"return redis.call('FT.SEARCH', 'i', '*')\" 0").contains("OOM the index"));
+    assert!(
+        reply(&mut node, "EVAL \"return redis.call('FT.SEARCH', 'i', '*')\" 0").contains("OOM the index")
+    );
     node.settle();
     assert!(used(&node) < most + most / 20 && is_ready(&node));
     assert!(reply(&mut node, "FT.INFO i").contains("does not fit into maxmemory"));

@@ -1,6 +1,6 @@
 //! Which pipelines are divided while clients listen.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 
 /// Returns a node with two cores that publishes all events. Client 1 has sent these lines.
 fn node_after(lines: &str) -> Node {

@@ -1,6 +1,6 @@
 //! Clients of a replica that loads its primary's data: they wait for a short load, and are refused in a long one.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use commands::facts::ReplicationFacts;
 use node::FromControl;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! BLMOVE between keys of two cores, message by message: what others may take while it collects its slots.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 
 #[test]
 fn an_element_may_go_to_another_meanwhile_but_not_be_lost() {

@@ -1,10 +1,10 @@
 //! Slots on their way between nodes: who is served here, who is sent on, and who must try again.
 
-use crate::harness::{brief, key_of, Node};
+use crate::harness::{Node, brief, key_of};
 use cluster::{ClusterState, NodeId, RoutingMap, RoutingNode};
 use commands::facts::ReplicationFacts;
 use node::FromControl;
-use slot::{Slot, SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot, SlotSet};
 use std::sync::Arc;
 
 /// The tag `a` has a slot of core 1 of two, the tag `b` one of core 0.

@@ -1,7 +1,7 @@
 //! Clients that send and close without waiting: what they asked is done, but new ones wait meanwhile.
 //! If too many of them stand at a gate that stays shut, their commands are dropped.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use node::{BusLoad, ConnId, Core, Output};
 
 const CLIENTS: usize = 300;

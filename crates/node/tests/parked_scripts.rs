@@ -1,6 +1,6 @@
 //! Scripts on a node with parked cores: a long one runs once where it is, and keeps active cores from parking.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 
 /// Increments its key, publishes, and then counts to `ARGV[1]`.
 const WRITES_FIRST: &str = "local n = redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'news', n) \

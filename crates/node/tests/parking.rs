@@ -1,6 +1,6 @@
 //! Cores park and wake while clients and the control plane use their keys.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use node::{Core, FromControl, ToControl, ToReplication};
 
 /// Lets core 0 begin a change.

@@ -1,6 +1,6 @@
 //! Commands whose client closes, or is killed, while they wait.
 
-use crate::harness::{brief, key_of, Node};
+use crate::harness::{Node, brief, key_of};
 use node::{ConnId, Core, FromControl, HeldBy};
 
 /// The client that leaves is at core 0. These two stay, at core 1.

@@ -1,6 +1,6 @@
 //! What clients are told without asking, and when: published messages, and keys that their caches have to drop.
 
-use crate::harness::{brief, key_of, Node};
+use crate::harness::{Node, brief, key_of};
 use commands::Now;
 use node::{ConnId, Core, Errand, FromControl, ToCluster, ToControl};
 use resp::OwnedBatch;
@@ -126,10 +126,9 @@ fn messages_of_a_primary_and_of_the_bus_wait_until_the_core_has_read() {
     });
     assert!(node.told.is_empty());
     assert!(node.exchange(0, "SUBSCRIBE news\r\n").ends_with("$1\r\nx\r\n"));
-    assert!(node
-        .told
-        .iter()
-        .any(|(_, told)| matches!(told, ToControl::Cluster(ToCluster::SubscribersKnown))));
+    assert!(
+        node.told.iter().any(|(_, told)| matches!(told, ToControl::Cluster(ToCluster::SubscribersKnown)))
+    );
 }
 
 #[test]

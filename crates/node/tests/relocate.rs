@@ -1,6 +1,6 @@
 //! Clients follow the active cores, and notice nothing.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use node::{ConnId, FromControl};
 use std::sync::Arc;
 

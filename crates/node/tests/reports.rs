@@ -1,6 +1,6 @@
 //! Reports of the cluster and of the role: when they reach their clients, and which of them a core answers by itself.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use crate::open_slots::map;
 use commands::facts::{LinkState, PrimaryFacts, ReplicationFacts};
 use node::{FromControl, ToCluster, ToControl};

@@ -1,6 +1,6 @@
 //! Which scripts do without all keys of the node.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 
 const COUNT: &[u8] = b"return redis.call('incr', KEYS[1])";
 /// Counts all its keys, and then loops so many times.

@@ -1,6 +1,6 @@
 //! What one connection may do in a turn, however much of it the turn has received.
 
-use crate::harness::{key_among, key_of, Node};
+use crate::harness::{Node, key_among, key_of};
 use node::{ConnId, Output};
 
 const GREEDY: ConnId = ConnId(0);

@@ -1,6 +1,6 @@
 //! What the hub of a replica may run for a core that sleeps.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use node::Errand;
 use resp::OwnedBatch;
 

@@ -1,6 +1,6 @@
 //! Which changes the AOF must have before a reply leaves.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 
 fn node(cores: u8) -> Node {
     Node::started_with(cores, None, &["--cluster-enabled", "no", "--appendonly", "yes"])

@@ -1,6 +1,6 @@
 //! Holds of writes for some slots, and the removal of lost slots.
 
-use crate::harness::{brief, key_of, Node};
+use crate::harness::{Node, brief, key_of};
 use node::{Cut, FromControl, HeldBy, ToControl, ToReplication};
 use slot::SlotSet;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Huge values are written and read in steps: others are served meanwhile, and nobody writes into them.
 
-use crate::harness::{brief, key_of, Node};
+use crate::harness::{Node, brief, key_of};
 use node::{ConnId, FromControl, Shipped, ToAdmin, ToControl};
 
 /// Fields of a hash whose payload takes dozens of steps.

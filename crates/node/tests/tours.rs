@@ -1,6 +1,6 @@
 //! Commands that visit every core.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use node::{Cut, FromControl};
 use replication::Merge;
 

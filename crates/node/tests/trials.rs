@@ -1,6 +1,6 @@
 //! A transaction with scripts runs on the core of its slot, and begins again with all keys if a script needs more.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 
 const COUNT: &str = "for i = 1, tonumber(ARGV[1]) do redis.call('incr', KEYS[1] .. 'n') end \
     if ARGV[2] then redis.call('incr', ARGV[2]) end return redis.call('get', KEYS[1])";

@@ -1,13 +1,12 @@
 //! A script that begins again finds its collections as they were, whether patches or copies have undone its changes.
 
-use crate::harness::{key_of, Node};
+use crate::harness::{Node, key_of};
 use commands::patch::{Call, Patch};
 use commands::{Table, TypeLimits};
 use resp::OwnedBatch;
 
 /// Small collections are large structures with these.
-const DIRECTIVES: &str =
-    "--zset-max-listpack-entries 0 --hash-max-listpack-entries 0 --set-max-listpack-entries 0 \
+const DIRECTIVES: &str = "--zset-max-listpack-entries 0 --hash-max-listpack-entries 0 --set-max-listpack-entries 0 \
     --set-max-intset-entries 0 --list-max-listpack-size 3 --stream-node-max-entries 4";
 
 /// A `#` stands for a small number, `?` for one that may be negative, and `@` for any key. Other capital letters are keys.
@@ -115,8 +114,7 @@ fn a_key_that_an_undone_write_has_let_expire_is_back() {
     let mut node = Node::new(2);
     let key = key_of(0, "live");
     node.ask(0, &["SET", &key, "v"]);
-    let script =
-        "local old = redis.call('set', KEYS[1], 'new', 'pxat', 1, 'get') redis.call('get', KEYS[1]) \
+    let script = "local old = redis.call('set', KEYS[1], 'new', 'pxat', 1, 'get') redis.call('get', KEYS[1]) \
         redis.call('dbsize') return old";
     assert_eq!(eval(&mut node, 0, script, &["1", &key]), b"$1\r\nv\r\n");
 }

@@ -1,6 +1,6 @@
 //! What wakes those who wait for a key, and what does not.
 
-use crate::harness::{brief, Node};
+use crate::harness::{Node, brief};
 
 #[test]
 fn a_key_whose_time_has_come_wakes_nobody() {

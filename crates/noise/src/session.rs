@@ -1,6 +1,6 @@
 //! One side of a connection: the handshake, and then the records. The top of `lib.rs` has the format.
 
-use crate::{handshake, Error, Key, MARK};
+use crate::{Error, Key, MARK, handshake};
 use snow::{HandshakeState, TransportState};
 
 /// Bytes of an authentication tag.

@@ -8,7 +8,7 @@
 //! 2. The other side may send anything. Its lines, and all its bytes together, have bounds.
 //! 3. A refused login may quote the password. [`Client::poll_status`] returns only the part that cannot.
 
-use resp::{refusal_of_login, write_command, BadResponse, Login, Response, ResponseReader};
+use resp::{BadResponse, Login, Response, ResponseReader, refusal_of_login, write_command};
 use std::collections::VecDeque;
 use std::io;
 use std::time::Duration;

@@ -10,4 +10,4 @@ mod client;
 mod purpose;
 
 pub use client::{Client, Failure, Patience, Polled};
-pub use purpose::{login_of_node, Needs, Purpose, TlsRule};
+pub use purpose::{Needs, Purpose, TlsRule, login_of_node};

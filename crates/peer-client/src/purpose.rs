@@ -77,8 +77,8 @@ pub fn login_of_node(config: &Config) -> Option<Login> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
     use Purpose::*;
+    use std::collections::BTreeSet;
 
     const USERS_PAGE: &str = include_str!("../../../docs/manual/users.md");
     const TLS_PAGE: &str = include_str!("../../../docs/manual/securing-a-cluster.md");

@@ -11,10 +11,10 @@ use crate::module::{Assembly, ModulePart};
 use crate::read::Reader;
 use crate::write::{self, Writer};
 use crate::{Corrupt, ModuleId};
-use arrays::number::{as_double, write_double};
 use arrays::KIND;
-use datatypes::extension::{Extension, ReadField};
+use arrays::number::{as_double, write_double};
 use datatypes::Decimal;
+use datatypes::extension::{Extension, ReadField};
 
 const STRING: u64 = 0;
 /// An integer of 62 bits, in 8 bytes.

@@ -4,7 +4,7 @@
 //! bytes. Carry-less multiplication is faster from a kilobyte on, but slower for the small payloads that DUMP usually
 //! makes.
 
-use crc::{Crc, Table, CRC_64_REDIS};
+use crc::{CRC_64_REDIS, Crc, Table};
 
 static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
 

@@ -27,13 +27,13 @@
 
 use crate::array::ArrayDecoder;
 use crate::blob;
-use crate::decode_hash::{earliest, hash_of_blob, HashDecoder};
+use crate::decode_hash::{HashDecoder, earliest, hash_of_blob};
 use crate::decode_stream::StreamDecoder;
 use crate::decode_string::LongString;
 use crate::decode_template::TemplateDecoder;
 use crate::module::ModuleDecoder;
 use crate::read::Reader;
-use crate::value::{kind, Value, NODE_LISTPACK, NODE_PLAIN};
+use crate::value::{NODE_LISTPACK, NODE_PLAIN, Value, kind};
 use crate::ziplist;
 use crate::{Corrupt, Lack, Limits};
 use datatypes::intset::Intset;

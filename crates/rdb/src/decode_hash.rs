@@ -16,7 +16,7 @@ use crate::read::Reader;
 use crate::value::kind;
 use crate::zipmap;
 use crate::{Corrupt, Limits};
-use datatypes::hash::{Hash, SetExpiry, LATEST_EXPIRY};
+use datatypes::hash::{Hash, LATEST_EXPIRY, SetExpiry};
 use datatypes::listpack;
 
 /// A time at which no field has expired.
@@ -159,11 +159,7 @@ pub(crate) fn set(
     limits: &Limits,
 ) -> Result<(), Corrupt> {
     let expiry = expiry.map_or(SetExpiry::End, SetExpiry::At);
-    if hash.set(field, value, expiry, NEVER_EXPIRED, &limits.hash) {
-        Ok(())
-    } else {
-        Err(Corrupt::Duplicate)
-    }
+    if hash.set(field, value, expiry, NEVER_EXPIRED, &limits.hash) { Ok(()) } else { Err(Corrupt::Duplicate) }
 }
 
 /// Reads a time that stands behind a value.

@@ -23,7 +23,7 @@ use crate::read::Reader;
 use crate::value::kind;
 use crate::{Corrupt, Limits};
 use datatypes::stored::Nodes;
-use datatypes::stream::{ConsumerId, Counters, GroupMut, Stream, StreamId, Window, RELEASED};
+use datatypes::stream::{ConsumerId, Counters, GroupMut, RELEASED, Stream, StreamId, Window};
 
 /// The number of entries read that means "not known".
 pub(crate) const UNKNOWN_READ: u64 = u64::MAX;

@@ -6,9 +6,9 @@
 //! 1. The announced length may be false. Above [`RESERVED_AT_ONCE`], memory for the whole string is reserved only when
 //!    that many bytes have come.
 
+use crate::Corrupt;
 use crate::lzf;
 use crate::read::{Reader, StringForm};
-use crate::Corrupt;
 
 /// Strings longer than this are read in pieces.
 const LONG: usize = 64 << 10;

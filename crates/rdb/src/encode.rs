@@ -11,15 +11,15 @@
 //! 3. A step ends after an element or a blob, or inside a long string. Strings that are longer than a step are not
 //!    compressed.
 
+use crate::FIRST_VALKEY_VERSION;
 use crate::array::ArrayEncoder;
 use crate::dump::COMMON_VERSION;
 use crate::encode_hash::{self, Times};
 use crate::encode_stream;
-use crate::module::{tag, ModulePart};
-use crate::value::{kind, ValueRef, NODE_LISTPACK, NODE_PLAIN};
+use crate::module::{ModulePart, tag};
+use crate::value::{NODE_LISTPACK, NODE_PLAIN, ValueRef, kind};
 use crate::walk::{Sink, StreamPart, Walk};
 use crate::write::{self, Until, Writer};
-use crate::FIRST_VALKEY_VERSION;
 use datatypes::hash::HashRef;
 use datatypes::list::{ListRef, NodeRef};
 use datatypes::set::SetRef;

@@ -40,14 +40,14 @@ mod writer;
 
 pub use entry_reader::{Content, Entry, EntryReader, EntryRef};
 pub use entry_writer::{
-    holds_producers, write_database, write_family, EntryWriter, Usage, ARRAYS, FIELD_EXPIRY, PRODUCERS,
+    ARRAYS, EntryWriter, FIELD_EXPIRY, PRODUCERS, Usage, holds_producers, write_database, write_family,
 };
-pub use inspector::{may_be_end_mark, Inspector, Unreadable, END_MARK};
+pub use inspector::{END_MARK, Inspector, Unreadable, may_be_end_mark};
 pub use item::read_functions;
 pub use left_out::{LeftOut, LeftOutKey};
 pub use reader::{FileReader, Piece};
 pub use slot_import::SlotImport;
-pub use writer::{header, write_function, FileWriter, Origin, INDEX_FACT};
+pub use writer::{FileWriter, INDEX_FACT, Origin, header, write_function};
 
 /// The codes between entries, and before their kinds.
 mod opcode {

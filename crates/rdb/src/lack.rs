@@ -50,10 +50,10 @@ impl fmt::Display for Lack {
                     f,
                     "has the type '{id}' in version {}, which this server cannot read",
                     id.version()
-                )
+                );
             }
             Lack::Module(id) => {
-                return write!(f, "needs a module with the type '{id}', which this server does not have")
+                return write!(f, "needs a module with the type '{id}', which this server does not have");
             }
             Lack::Unconfirmed(what) => return write!(f, "is {what}, which this server cannot read"),
             Lack::Metadata => return f.write_str("has data of a module that this server does not have"),

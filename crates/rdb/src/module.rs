@@ -14,7 +14,7 @@ pub use decode::Assembly;
 pub(crate) use decode::ModuleDecoder;
 pub use kinds::KINDS;
 pub(crate) use walk::ModuleCursor;
-pub use walk::{hash_fields, ModulePart};
+pub use walk::{ModulePart, hash_fields};
 
 use datatypes::extension::{Compact, ExtensionRef, Field, Format, Kind};
 use std::fmt;

@@ -79,7 +79,7 @@ fn element_length(bytes: &[u8]) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use datatypes::listpack::{create, push_back, Listpack};
+    use datatypes::listpack::{Listpack, create, push_back};
 
     #[test]
     fn short_backlens_become_long() {

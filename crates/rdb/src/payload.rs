@@ -12,8 +12,8 @@ use crate::dump::{self, COMMON_VERSION};
 use crate::encode::Encoder;
 use crate::file::{ARRAYS, PRODUCERS};
 use crate::read::Reader;
-use crate::value::{kind, Value, ValueRef};
-use crate::{Corrupt, Decoder, Family, Limits, FIRST_VALKEY_VERSION};
+use crate::value::{Value, ValueRef, kind};
+use crate::{Corrupt, Decoder, FIRST_VALKEY_VERSION, Family, Limits};
 
 /// Appends the payload of a value. Redis 7.0 and later can read it if the value allows that.
 pub fn dump(value: ValueRef<'_>, into: &mut Vec<u8>) {

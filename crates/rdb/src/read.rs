@@ -16,9 +16,9 @@
 //! 3. If more bytes are still to come, [`missing`](Reader::missing) tells after [`Corrupt::Truncated`] how many are
 //!    needed at least. Before they are there, it is of no use to try again.
 
+use crate::Corrupt;
 use crate::lzf;
 use crate::narrow;
-use crate::Corrupt;
 use std::borrow::Cow;
 
 /// Bytes, and how many of them have been read.

@@ -124,7 +124,7 @@ impl Walk {
                 (Cursor::Stream(StreamCursor::Nodes(StreamId::MIN)), stream.get().nodes().len())
             }
             ValueRef::Extension(value) => {
-                return (Walk(Some(Cursor::Module(ModuleCursor::default()))), module::id_of(value).0)
+                return (Walk(Some(Cursor::Module(ModuleCursor::default()))), module::id_of(value).0);
             }
         };
         (Walk(Some(cursor)), count as u64)

@@ -126,8 +126,8 @@ fn integer_string(text: &[u8], into: &mut Vec<u8>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::read::Reader;
     use crate::Corrupt;
+    use crate::read::Reader;
     use proptest::prelude::*;
 
     fn read(bytes: &[u8]) -> Result<Vec<u8>, Corrupt> {

@@ -1,10 +1,10 @@
 //! Files and payloads of full synchronisations: our own, written and read again, and those that Redis wrote.
 
-use crate::support::file::{check, read, File, Key};
+use crate::support::file::{File, Key, check, read};
 use crate::support::{bytes, contents, limits};
 use proptest::prelude::*;
 use rdb::file::{EntryWriter, FileWriter, Origin, Usage};
-use rdb::{crc64, Corrupt, Lack, ModuleId, Value};
+use rdb::{Corrupt, Lack, ModuleId, Value, crc64};
 
 /// A file of version 9 (Redis 5.0) with a string, a list that expires, a set, a sorted set, a hash and a stream.
 const VERSION_9: &str = "524544495330303039 fa 09 72656469732d766572 05 372e302e30  fe00 fb 06 01

@@ -1,10 +1,10 @@
 //! Values and files of the versions since Redis 8.6 and Valkey 9.2.
 
 use crate::support::file::{check, read};
-use crate::support::newer::{files, lacking, module, read_leaving_out, values, REDIS};
+use crate::support::newer::{REDIS, files, lacking, module, read_leaving_out, values};
 use crate::support::{self, bytes, check_sealed, contents, limits};
 use rdb::dump::seal;
-use rdb::{dump, kind, restore, Corrupt, Lack, Value};
+use rdb::{Corrupt, Lack, Value, dump, kind, restore};
 
 /// Returns the value of a payload without a footer.
 fn value(version: u16, body: &[u8]) -> Result<Value, Corrupt> {

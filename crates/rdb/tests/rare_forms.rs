@@ -3,13 +3,13 @@
 use crate::support::{self, bytes, check_sealed, contents, limits, newer};
 use datatypes::extension::Format;
 use datatypes::listpack::{create, push_back};
-use rdb::dump::{seal, COMMON_VERSION};
+use rdb::dump::{COMMON_VERSION, seal};
 use rdb::file::{
-    read_functions, write_function, EntryReader, EntryWriter, FileReader, FileWriter, Origin, SlotImport,
-    Usage, INDEX_FACT,
+    EntryReader, EntryWriter, FileReader, FileWriter, INDEX_FACT, Origin, SlotImport, Usage, read_functions,
+    write_function,
 };
 use rdb::write::length;
-use rdb::{kind, restore, Corrupt, Dump, Lack, Limits, ModuleId, Value, FIRST_VALKEY_VERSION};
+use rdb::{Corrupt, Dump, FIRST_VALKEY_VERSION, Lack, Limits, ModuleId, Value, kind, restore};
 
 const JSON: Format = Format { name: "ReJSON-RL", version: 3 };
 const ORIGIN: Origin =
@@ -302,11 +302,12 @@ fn a_file_has_documents_and_from_version_13_on_the_producers_of_streams() {
         assert_eq!(entries[2], kind);
         let file = [rdb::file::header(version).as_bytes(), &entries, &bytes("ff 0000000000000000")].concat();
         let read = support::file::read(file.chunks(5), 100).expect("a whole file");
-        assert!(read
-            .keys
-            .into_iter()
-            .map(|key| key.contents)
-            .eq(values.iter().map(|value| contents(value.as_ref()))));
+        assert!(
+            read.keys
+                .into_iter()
+                .map(|key| key.contents)
+                .eq(values.iter().map(|value| contents(value.as_ref())))
+        );
     }
 }
 

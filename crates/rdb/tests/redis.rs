@@ -2,7 +2,7 @@
 //! again as they came. `data/make_payloads.py` has made them.
 
 use crate::support::{self, check_sealed, contents, limits};
-use rdb::{crc64, dump, restore, Value};
+use rdb::{Value, crc64, dump, restore};
 
 /// A line of the file.
 struct Sample {

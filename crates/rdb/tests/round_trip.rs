@@ -8,7 +8,7 @@ use datatypes::set::Set;
 use datatypes::sorted_set::{Conditions, SortedSet};
 use datatypes::stream::{self, NewId, Stream, StreamId};
 use proptest::prelude::*;
-use rdb::{dump, restore, Value};
+use rdb::{Value, dump, restore};
 
 /// A string as collections hold them.
 fn word() -> impl Strategy<Value = Vec<u8>> {

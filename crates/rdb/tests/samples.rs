@@ -7,7 +7,7 @@
 
 use crate::support::{self, limits};
 use datatypes::listpack::Item;
-use rdb::file::{write_family, EntryReader, FileReader, Inspector, LeftOut, Piece, Unreadable};
+use rdb::file::{EntryReader, FileReader, Inspector, LeftOut, Piece, Unreadable, write_family};
 use rdb::{Corrupt, Value};
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;

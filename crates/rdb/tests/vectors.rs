@@ -1,8 +1,8 @@
 //! Payloads given byte by byte: those of other versions, of encodings that are no longer written, and wrong ones.
 
 use crate::support::{bytes, check_sealed, contents, hex, limits};
-use rdb::dump::{seal, COMMON_VERSION};
-use rdb::{dump, restore, Corrupt, Dump, Value};
+use rdb::dump::{COMMON_VERSION, seal};
+use rdb::{Corrupt, Dump, Value, dump, restore};
 
 /// Reads a value from the bytes before the footer.
 fn read(body: &[u8]) -> Result<Value, Corrupt> {

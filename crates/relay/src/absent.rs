@@ -4,8 +4,8 @@
 
 use crate::links::Links;
 use crate::side::Outbox;
-use crate::{Conn, Greeting, Output, Purpose, Route, NOT_NOW};
-use canary::{is_planted, Bug};
+use crate::{Conn, Greeting, NOT_NOW, Output, Purpose, Route};
+use canary::{Bug, is_planted};
 
 /// For how long a count is of use, microseconds. The successor does not wait longer.
 const USEFUL_US: u64 = 2_000_000;

@@ -7,8 +7,8 @@
 
 use crate::frames::{Kind, Reader};
 use crate::side::{Outbox, Side};
-use crate::{Account, Conn, Greeting, Output, Purpose, Route, KEPT, MOST_CARRIED};
-use canary::{is_planted, Bug};
+use crate::{Account, Conn, Greeting, KEPT, MOST_CARRIED, Output, Purpose, Route};
+use canary::{Bug, is_planted};
 use std::net::SocketAddr;
 
 /// The reply to RELAY, which the client does not get.

@@ -6,7 +6,7 @@ use crate::frames::{self, Kind};
 use crate::greeting::ONLY_VERSION_1;
 use crate::links::Links;
 use crate::side::{Outbox, Side};
-use crate::{Account, Conn, Failure, Output, Route, KEPT, NOT_NOW};
+use crate::{Account, Conn, Failure, KEPT, NOT_NOW, Output, Route};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::net::SocketAddr;
 

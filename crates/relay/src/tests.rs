@@ -1,5 +1,5 @@
-use crate::frames::{self, Kind};
 use crate::Output::*;
+use crate::frames::{self, Kind};
 use crate::*;
 use std::net::SocketAddr;
 

@@ -14,7 +14,7 @@
 
 use crate::history::History;
 use crate::sync::CopyFacts;
-use resp::{parse, parse_integer, Args, Batch, Limits, Partial, ProtocolError, State};
+use resp::{Args, Batch, Limits, Partial, ProtocolError, State, parse, parse_integer};
 use std::sync::Arc;
 
 /// What a replica tells about itself by REPLCONF before it asks for data.

@@ -15,7 +15,7 @@
 //!    offset that no longer grows would promise data that is not there.
 
 use crate::backlog::Backlog;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::fmt;
 
 /// The name of a history: forty random characters.

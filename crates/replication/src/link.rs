@@ -15,7 +15,7 @@
 
 use crate::history::ReplicationId;
 use crate::sync::{CopyFacts, Term};
-use resp::{format_integer, parse_integer, write_command, Login};
+use resp::{Login, format_integer, parse_integer, write_command};
 use std::collections::VecDeque;
 
 /// The longest line that a primary may send.

@@ -9,7 +9,7 @@
 //! Each side knows its replication id and the one before it. Offsets are compared only under an id that both know. Whatever
 //! cannot be proved counts as missing.
 
-use crate::{History, ReplicationId, GET_ACK, PING};
+use crate::{GET_ACK, History, PING, ReplicationId};
 
 /// The most bytes after the fork that are searched for a write. The pings of a day have about half as many.
 const SEARCHED: u64 = 256 << 10;

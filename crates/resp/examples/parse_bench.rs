@@ -2,7 +2,7 @@
 //!
 //!     cargo run --release -p ringslot-resp --example parse_bench
 
-use resp::{parse, Batch, Limits, Partial, Protocol, Reply, State};
+use resp::{Batch, Limits, Partial, Protocol, Reply, State, parse};
 use std::hint::black_box;
 use std::time::Instant;
 

@@ -467,7 +467,7 @@ impl ExactSizeIterator for ArgsIter<'_> {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{parse, Limits, Partial};
+    use crate::{Limits, Partial, parse};
 
     #[test]
     fn a_place_takes_eight_bytes() {

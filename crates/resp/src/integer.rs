@@ -123,11 +123,7 @@ pub fn parse_integer(text: &[u8]) -> Option<i64> {
         // Nineteen digits fit in 64 bits.
         value = value * 10 + u64::from(digit);
     }
-    if negative {
-        0i64.checked_sub_unsigned(value)
-    } else {
-        i64::try_from(value).ok()
-    }
+    if negative { 0i64.checked_sub_unsigned(value) } else { i64::try_from(value).ok() }
 }
 
 #[cfg(test)]

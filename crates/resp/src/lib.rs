@@ -21,11 +21,11 @@ mod request;
 mod response;
 
 pub use args::{Arg, Args, ArgsIter, Batch, CommandFrame, OwnedBatch};
-pub use integer::{format_integer, parse_integer, IntegerText};
-pub use login::{refusal_of_login, Login};
-pub use reply::{Deferred, Mark, Protocol, Reply, Segments, Splice, SPLICE_FROM};
+pub use integer::{IntegerText, format_integer, parse_integer};
+pub use login::{Login, refusal_of_login};
+pub use reply::{Deferred, Mark, Protocol, Reply, SPLICE_FROM, Segments, Splice};
 pub use request::{
-    for_each_command, parse, write_bulk, write_command, Limits, Partial, Progress, ProtocolError, State,
-    MAX_OFFSET,
+    Limits, MAX_OFFSET, Partial, Progress, ProtocolError, State, for_each_command, parse, write_bulk,
+    write_command,
 };
-pub use response::{read_response, BadResponse, Response, ResponseReader};
+pub use response::{BadResponse, Response, ResponseReader, read_response};

@@ -59,11 +59,7 @@ impl Splice {
 
     /// Returns the bytes of the value, unless another splice has it, too.
     fn kept_alive(&self) -> usize {
-        if Arc::strong_count(&self.value) <= 2 {
-            self.value.len()
-        } else {
-            0
-        }
+        if Arc::strong_count(&self.value) <= 2 { self.value.len() } else { 0 }
     }
 }
 

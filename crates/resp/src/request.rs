@@ -35,9 +35,9 @@
 //! line ends only at the size limit. There is one difference on purpose: Redis notices a line that is too long only if
 //! a read ends inside it. By rule 2 we always notice it.
 
+use crate::Reply;
 use crate::args::{Arg, Args, Batch, CommandFrame};
 use crate::integer::{format_integer, parse_integer};
-use crate::Reply;
 use std::sync::Arc;
 
 /// The highest offset into a buffer. `Arg` needs the two highest bits for itself.

@@ -169,7 +169,7 @@ pub fn read_response(source: &mut impl BufRead) -> io::Result<Response> {
     loop {
         let mut input = match source.fill_buf() {
             Ok([]) if reader.bulk.is_none() && !reader.part.is_empty() => {
-                return Err(BadResponse::CutShort.into())
+                return Err(BadResponse::CutShort.into());
             }
             Ok([]) => return Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(input) => input,

@@ -4,9 +4,9 @@
 mod support;
 
 use proptest::prelude::*;
-use resp::{parse, Args, Batch, Limits, Partial, Progress, ProtocolError, Reply, State};
+use resp::{Args, Batch, Limits, Partial, Progress, ProtocolError, Reply, State, parse};
 use std::sync::Arc;
-use support::{feed, naive, Outcome};
+use support::{Outcome, feed, naive};
 
 fn whole(input: &[u8]) -> Outcome {
     feed([input], &Limits::default(), 64)

@@ -5,9 +5,9 @@
 //!
 //! `epoll` takes the loop without io_uring, `told` makes every send a completion, `whole` gives a buffer to each receive.
 
+use runtime::Engine;
 use runtime::clock::Now;
 use runtime::data::*;
-use runtime::Engine;
 
 #[derive(Default)]
 struct Client {

@@ -1,7 +1,7 @@
 //! The time. Only `runtime` and `server` read it; everyone else gets it as an argument.
 
 use crate::simulated;
-use rustix::time::{clock_gettime, ClockId};
+use rustix::time::{ClockId, clock_gettime};
 
 /// One reading of both clocks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

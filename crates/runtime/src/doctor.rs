@@ -5,11 +5,11 @@
 //! it found beside what is needed. Printing is the server's, and so is the choice of an engine.
 
 use crate::data::RingSizes;
-use crate::processors::{Processors, MOST_CORES};
+use crate::processors::{MOST_CORES, Processors};
 use crate::{sys, thread};
-use io_uring::{opcode, IoUring, Probe};
+use io_uring::{IoUring, Probe, opcode};
 use rustix::param::page_size;
-use rustix::process::{geteuid, Resource};
+use rustix::process::{Resource, geteuid};
 use std::fs;
 use std::io;
 
@@ -228,7 +228,9 @@ fn io_uring_refused(refused: &IoUringRefused, disabled: bool) -> Obstacle {
             "give the container a seccomp profile that allows io_uring, such as the one in Ringslot's source \
              (docker or podman run --security-opt seccomp=deploy/seccomp.json)"
         }
-        _ => "run a kernel of 6.1 or newer with CONFIG_IO_URING, and allow io_uring in a container's seccomp profile",
+        _ => {
+            "run a kernel of 6.1 or newer with CONFIG_IO_URING, and allow io_uring in a container's seccomp profile"
+        }
     };
     let reason = match refused {
         IoUringRefused::Forbidden | IoUringRefused::Hidden => "refused",

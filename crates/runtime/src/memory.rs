@@ -1,7 +1,7 @@
 //! Pages for those who manage memory themselves: the chunk supplier in `keyspace` asks for these away
 //! from the data cores, so that no core waits for the kernel to clear a page.
 
-use crate::sys::{advise, Advice};
+use crate::sys::{Advice, advise};
 use std::io;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -147,8 +147,8 @@ pub fn give_back_aside() -> io::Result<()> {
 /// The little of mimalloc's interface that its crate leaves out.
 #[allow(unsafe_code)]
 mod purging {
-    use std::ffi::{c_char, c_int, c_long, c_void, CStr};
-    use std::ptr::{null_mut, NonNull};
+    use std::ffi::{CStr, c_char, c_int, c_long, c_void};
+    use std::ptr::{NonNull, null_mut};
     use std::sync::atomic::{AtomicU16, AtomicUsize, Ordering::Relaxed};
 
     /// A page is sparse if less than so many percent of it are used.
@@ -170,7 +170,7 @@ mod purging {
 
     // The exact version of this crate is pinned, because these and `Page` may change with it.
     use libmimalloc_sys as _;
-    extern "C" {
+    unsafe extern "C" {
         fn mi_option_set(option: c_int, value: c_long);
         #[cfg(test)]
         fn mi_option_get(option: c_int) -> c_long;
@@ -304,11 +304,11 @@ mod purging {
 
 #[allow(unsafe_code)]
 mod allocator {
-    use super::{mark_small, Allocator, LARGE};
+    use super::{Allocator, LARGE, mark_small};
     use mimalloc::MiMalloc;
     use std::alloc::{GlobalAlloc, Layout, System};
 
-    extern "C" {
+    unsafe extern "C" {
         fn mi_good_size(size: usize) -> usize;
     }
 

@@ -20,7 +20,7 @@
 
 mod rings;
 
-use cross_core::sleep::{cores_in, Flags};
+use cross_core::sleep::{Flags, cores_in};
 use rings::{Port, Rings};
 use std::sync::Arc;
 

@@ -5,8 +5,8 @@
 use cross_core::sleep::Line;
 use std::cell::UnsafeCell;
 use std::mem::MaybeUninit;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 struct Shared<T> {
     /// Next place to read; written by the consumer only.

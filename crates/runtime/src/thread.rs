@@ -6,8 +6,8 @@
 
 use crate::{clock, simulated, sys};
 use rustix::param::page_size;
-use rustix::process::{getrlimit, setrlimit, Resource, Rlimit};
-use rustix::thread::{sched_getaffinity, sched_setaffinity, CpuSet};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use rustix::time::ClockId;
 use std::fs;
 use std::io::{self, Read};

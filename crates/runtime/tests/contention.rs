@@ -1,10 +1,10 @@
 //! A pinned core that has to wait for its processor may leave it, and so may a core beside parked ones.
 
 use crate::support::engines;
+use runtime::Engine;
 use runtime::clock::Now;
 use runtime::data::*;
-use runtime::thread::{allowed_cpus, Awake};
-use runtime::Engine;
+use runtime::thread::{Awake, allowed_cpus};
 use std::sync::mpsc;
 
 /// Reports on which processors it may run: beside parked cores, with all cores active, and after a long wait.

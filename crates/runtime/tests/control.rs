@@ -3,12 +3,12 @@
 use crate::support::engines;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use runtime::control::*;
-use runtime::mailbox::{mailbox, Notify, Refused};
-use runtime::{clock, thread as threads, Engine};
+use runtime::mailbox::{Notify, Refused, mailbox};
+use runtime::{Engine, clock, thread as threads};
 use std::future::Future;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 /// Runs a task on an executor of its own and returns what it makes.

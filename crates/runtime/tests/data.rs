@@ -1,6 +1,6 @@
 //! The data loop over real sockets: every way of setting it up serves the same bytes.
 
-use crate::support::{all_ways, engines, pattern, Event, Options, Server};
+use crate::support::{Event, Options, Server, all_ways, engines, pattern};
 use runtime::data::*;
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -1,6 +1,6 @@
 //! Replacing files that belong to somebody else. As root a test runs itself once more, as another user.
 
-use runtime::control::{replace_file, Durability};
+use runtime::control::{Durability, replace_file};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};

@@ -3,12 +3,12 @@
 
 mod support;
 
-use runtime::control::{spawn_executor, Ctx};
-use runtime::thread::rss_bytes;
 use runtime::Engine;
+use runtime::control::{Ctx, spawn_executor};
+use runtime::thread::rss_bytes;
 use std::io::{Read, Write};
 use std::sync::Mutex;
-use support::{engines, pattern, Event, Options, Server};
+use support::{Event, Options, Server, engines, pattern};
 
 /// Each test holds this while it runs.
 static ALONE: Mutex<()> = Mutex::new(());

@@ -4,7 +4,7 @@ use crate::support::engines;
 use cross_core::sleep::cores_in;
 use runtime::clock::Now;
 use runtime::data::*;
-use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
+use runtime::mailbox::{Notify, Receiver, Sender, mailbox};
 use runtime::mesh::{Endpoints, Lane, Mesh};
 use std::sync::mpsc;
 use std::time::Duration;

@@ -8,7 +8,7 @@
 
 mod repairs;
 
-use repairs::{Repair, REPAIRS};
+use repairs::{REPAIRS, Repair};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
@@ -33,14 +33,17 @@ fn main() {
 /// Returns the folder with the sources of Lua.
 ///
 /// `lua-src` compiles its sources, and does not tell where they are. So the compiler is asked to list what it reads.
+#[allow(unsafe_code)]
 fn find_sources(scratch: &Path) -> PathBuf {
     if scratch.exists() {
         fs::remove_dir_all(scratch).expect("the files of an earlier build can be removed");
     }
     let flags = env::var("CFLAGS").unwrap_or_default();
-    env::set_var("CFLAGS", format!("{flags} -MMD"));
+    // SAFETY: the build script has one thread.
+    unsafe { env::set_var("CFLAGS", format!("{flags} -MMD")) };
     let stock = lua_src::Build::new().out_dir(scratch).opt_level("0").debug(false).build(lua_src::Lua51);
-    env::set_var("CFLAGS", flags);
+    // SAFETY: the build script has one thread.
+    unsafe { env::set_var("CFLAGS", flags) };
 
     let is_rule = |path: &PathBuf| path.to_string_lossy().ends_with("lapi.d");
     let rule = files_in(stock.lib_dir()).into_iter().find(is_rule).expect("the compiler knows -MMD");

@@ -3,13 +3,13 @@
 //! Functions here are safe Rust. One that fails returns the message, and [`fallible`] raises it as a table. Commands are
 //! in `native/command.rs`, and the log is in `native/log.rs`.
 
+use crate::Server;
 use crate::desk::{Asked, Desk, Given};
 use crate::failure;
 use crate::functions;
-use crate::native::{command, fallible, log, Mode};
+use crate::native::{Mode, command, fallible, log};
 use crate::sha1;
 use crate::wish::Replicate;
-use crate::Server;
 use mlua::{Function, Lua, Table, Value, Variadic};
 use resp::Protocol;
 use std::rc::Rc;

@@ -142,9 +142,9 @@ impl<'a> Reader<'a> {
         self.take(2 * 4)?;
         let &[upvalues, _, _, registers] = self.take(4)? else { return None };
         let count = self.int()?;
-        let instruction =
-            |bytes: &[u8]| Instruction(u32::from_ne_bytes(bytes.try_into().expect("four bytes")));
-        let instructions = self.take(count.checked_mul(4)?)?.chunks_exact(4).map(instruction).collect();
+        let instruction = |bytes: &[u8; 4]| Instruction(u32::from_ne_bytes(*bytes));
+        let instructions =
+            self.take(count.checked_mul(4)?)?.as_chunks::<4>().0.iter().map(instruction).collect();
         let constants = (0..self.int()?).map(|_| self.constant()).collect::<Option<_>>()?;
         let inner = (0..self.int()?).map(|_| self.function()).collect::<Option<_>>()?;
         let lines = self.int()?;

@@ -15,8 +15,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 /// What is wrong with the name of a library or function.
-pub const BAD_NAME: &str =
-    "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
+pub const BAD_NAME: &str = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
 
 /// A library that was loaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -211,13 +210,13 @@ fn named_arguments(lua: &Lua, named: &Table) -> Read {
                 None => {
                     return Ok(Err(
                         "function_name argument given to redis.register_function must be a string",
-                    ))
+                    ));
                 }
             },
             b"description" => match text(lua, &value)? {
                 Some(text) => description = Some(text),
                 None => {
-                    return Ok(Err("description argument given to redis.register_function must be a string"))
+                    return Ok(Err("description argument given to redis.register_function must be a string"));
                 }
             },
             b"callback" => match value {
@@ -229,9 +228,11 @@ fn named_arguments(lua: &Lua, named: &Table) -> Read {
                     Some(read) => flags = read,
                     None => return Ok(Err("unknown flag given")),
                 },
-                _ => return Ok(Err(
-                    "flags argument to redis.register_function must be a table representing function flags",
-                )),
+                _ => {
+                    return Ok(Err(
+                        "flags argument to redis.register_function must be a table representing function flags",
+                    ));
+                }
             },
             _ => return Ok(Err("unknown argument given to redis.register_function")),
         }

@@ -5,7 +5,7 @@
 //!     #!lua name=mylib                       a library of functions
 //! ```
 
-use crate::functions::{is_name, BAD_NAME};
+use crate::functions::{BAD_NAME, is_name};
 use resp::{Batch, Limits, Partial};
 
 /// What a script or function declares about itself.

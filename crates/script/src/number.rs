@@ -16,11 +16,7 @@ pub fn as_integer(number: f64) -> Option<i64> {
 #[inline]
 pub fn truncated(number: f64) -> i64 {
     const END: f64 = 9_223_372_036_854_775_808.0;
-    if (-END..END).contains(&number) {
-        number as i64
-    } else {
-        i64::MIN
-    }
+    if (-END..END).contains(&number) { number as i64 } else { i64::MIN }
 }
 
 /// Appends a number's text.

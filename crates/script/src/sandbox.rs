@@ -22,10 +22,10 @@
 //!
 //! `os.clock` is from newer servers. Lua's own library `os` is not loaded.
 
+use crate::Server;
 use crate::api;
 use crate::desk::Desk;
 use crate::native::{self, Environments};
-use crate::Server;
 use mlua::{Function, Lua, LuaString, Table, Value};
 use std::rc::Rc;
 

@@ -45,7 +45,7 @@ impl Sha {
     pub fn parse(text: &[u8]) -> Option<Sha> {
         let digits: &[u8; 40] = text.try_into().ok()?;
         let mut sha = [0; 20];
-        for (byte, pair) in sha.iter_mut().zip(digits.chunks_exact(2)) {
+        for (byte, pair) in sha.iter_mut().zip(digits.as_chunks::<2>().0) {
             let digit = |digit: u8| char::from(digit).to_digit(16);
             *byte = (digit(pair[0])? * 16 + digit(pair[1])?) as u8;
         }
@@ -73,7 +73,7 @@ pub fn digest(bytes: &[u8]) -> [u8; 20] {
 pub fn to_hex(digest: &[u8; 20]) -> [u8; 40] {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut text = [0; 40];
-    for (pair, byte) in text.chunks_exact_mut(2).zip(digest) {
+    for (pair, byte) in text.as_chunks_mut::<2>().0.iter_mut().zip(digest) {
         pair.copy_from_slice(&[DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]]);
     }
     text

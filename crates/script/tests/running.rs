@@ -396,7 +396,10 @@ fn work_on_large_values_brings_the_next_pause_nearer() {
 #[test]
 fn wishes_tell_what_the_script_wants() {
     let mut scripting = scripting();
-    begin(&mut scripting, "redis.log(redis.LOG_WARNING, 'a', 2) redis.set_repl(redis.REPL_AOF) redis.setresp(3) return redis.call('get', 1.5)");
+    begin(
+        &mut scripting,
+        "redis.log(redis.LOG_WARNING, 'a', 2) redis.set_repl(redis.REPL_AOF) redis.setresp(3) return redis.call('get', 1.5)",
+    );
     match scripting.resume(Answer::Go) {
         Wish::Log { level, text } => assert_eq!((level, text), (LogLevel::Warning, &b"a 2"[..])),
         other => panic!("{other:?}"),

@@ -18,14 +18,14 @@ mod fusion;
 mod layout;
 mod merge;
 
-pub(crate) use layout::{begin_pairs, has_maps, Hits, Layout, Property};
+pub(crate) use layout::{Hits, Layout, Property, begin_pairs, has_maps};
 
+use crate::BYTES_A_UNIT;
 use crate::error::Result;
 use crate::limits::{RESULT_BYTES, ROWS};
 use crate::part::{Part, Round, Window};
 use crate::pipeline::{Groups, Packed, Presence, Row, Stage};
 use crate::request::{Deferred, Hybrid, Request};
-use crate::BYTES_A_UNIT;
 use fusion::{Fusion, Then};
 use merge::Merge;
 use resp::{Protocol, Reply};

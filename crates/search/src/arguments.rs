@@ -1,6 +1,6 @@
 //! Reads the arguments of a command from left to right.
 
-use crate::error::{shown, Error, Result};
+use crate::error::{Error, Result, shown};
 use crate::limits::ARGUMENTS;
 use crate::value::parse_number;
 

@@ -1,8 +1,8 @@
 //! The values of keys, as this crate reads them.
 
 use crate::definition::Source;
-use crate::error::{shown, Error, Result};
-use crate::value::{parse_number, Value};
+use crate::error::{Error, Result, shown};
+use crate::value::{Value, parse_number};
 use datatypes::extension::ExtensionRef;
 use datatypes::geo::Position;
 use datatypes::hash::HashRef;
@@ -81,7 +81,7 @@ impl<'a> Root<'a> {
     pub fn text(self, path: &[u8], as_array: bool) -> Option<Vec<u8>> {
         let found = match self {
             Root::Hash(hash, now_ms) => {
-                return hash.get(path, now_ms).map(|item| item.to_bytes().into_owned())
+                return hash.get(path, now_ms).map(|item| item.to_bytes().into_owned());
             }
             Root::Json(root) => select(root, path)?,
         };

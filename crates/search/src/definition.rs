@@ -6,16 +6,16 @@
 mod field;
 mod synonyms;
 
-pub(crate) use field::{parse_epsilon, Field, Kind, EF_RUNTIME, EPSILON};
+pub(crate) use field::{EF_RUNTIME, EPSILON, Field, Kind, parse_epsilon};
 
-use crate::arguments::{keyword, Arguments};
+use crate::Family;
+use crate::arguments::{Arguments, keyword};
 use crate::content::Root;
-use crate::error::{shown, Error, Result};
+use crate::error::{Error, Result, shown};
 use crate::limits::{DEFINITION_BYTES, FIELDS, PREFIXES, TEXT_FIELDS};
 use crate::pipeline::{Expression, Names};
 use crate::text::{self, Language, Punctuation, STOP_WORDS};
 use crate::value::Value;
-use crate::Family;
 use resp::Reply;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -20,10 +20,10 @@ mod slab;
 mod table;
 mod update;
 
-pub(crate) use dictionary::{field_bit, Dictionary, Term};
+pub(crate) use dictionary::{Dictionary, Term, field_bit};
 pub(crate) use ordered::{Entry, Ordered};
 pub(crate) use postings::{Postings, Union};
-pub(crate) use record::{Record, Section, GAP, SCORE};
+pub(crate) use record::{GAP, Record, SCORE, Section};
 pub(crate) use table::Table;
 
 use crate::definition::{Definition, Kind};

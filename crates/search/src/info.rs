@@ -2,13 +2,13 @@
 //!
 //! node-redis 4 reads the first 25 pairs by position, in the order of RediSearch 2.4. So anything new belongs behind them.
 
+use crate::Family;
 use crate::answer::{begin_pairs, has_maps};
 use crate::arguments::Arguments;
-use crate::definition::{Definition, Field, Kind, EF_RUNTIME, EPSILON, MIN_STEM_SIZE};
+use crate::definition::{Definition, EF_RUNTIME, EPSILON, Field, Kind, MIN_STEM_SIZE};
 use crate::error::{Error, Result};
 use crate::text::{Language, Punctuation};
 use crate::value::format_number;
-use crate::Family;
 use resp::Reply;
 
 /// The figures of FT.INFO.
@@ -66,7 +66,7 @@ impl InfoOptions {
         loop {
             match ["PRIMARY", "CLUSTER"].into_iter().find(|mode| args.take(mode)) {
                 Some(mode) if !is_cluster => {
-                    return Err(Error::new(format_args!("{mode} option is not valid in this configuration")))
+                    return Err(Error::new(format_args!("{mode} option is not valid in this configuration")));
                 }
                 None if args.take("LOCAL") || args.take_shard_option() => {}
                 None => return args.end().map(|()| InfoOptions { mode }),

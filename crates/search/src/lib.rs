@@ -39,7 +39,7 @@ pub use content::{Content, Documents};
 pub use definition::{Definition, Source};
 pub use error::Error;
 pub use index::Index;
-pub use info::{write_info, CursorCounts, Figures, InfoOptions, Status};
+pub use info::{CursorCounts, Figures, InfoOptions, Status, write_info};
 pub use part::{Part, Round, Window};
 pub use request::{CursorOptions, Hybrid, Request};
 pub use run::{Corpus, Run, Statistics};

@@ -7,10 +7,10 @@
 //! Version 1 answers [`Round::Whole`], and lacks that byte. A part is encoded and decoded row by row, so that the work can pause. A
 //! large group is sent as several groups with the same values.
 
+use crate::BYTES_A_UNIT;
 use crate::error::{Error, Result};
 use crate::pipeline::{Group, Groups, Packed, Presence, Row};
 use crate::wire::Wire;
-use crate::BYTES_A_UNIT;
 use slot::{Slot, SlotSet};
 
 /// The work of encoding a row or a group, beside its bytes.

@@ -10,7 +10,7 @@ mod similarity;
 mod terms;
 
 pub use clauses::{circle, range};
-pub use grammar::{parse, Expansion, Settings};
+pub use grammar::{Expansion, Settings, parse};
 
 use crate::text::Pattern;
 use datatypes::geo::Search;

@@ -19,12 +19,12 @@ pub use hybrid::Hybrid;
 pub(crate) use hybrid::{HybridScore, Method, Search};
 pub(crate) use markup::{Markup, Summary, Tags};
 
+use crate::Family;
 use crate::answer::Layout;
 use crate::definition::Definition;
 use crate::pipeline::{Grouping, SortKey, Stage};
 use crate::query::Query;
 use crate::run::Scorer;
-use crate::Family;
 use std::sync::Arc;
 
 /// What WITHCURSOR says.

@@ -257,11 +257,11 @@ impl Run {
             work: Cell::new(work),
             ..Matcher::new(request, &self.scoring, corpus, slice)
         };
-        if let Some(found) = found {
-            if progress.walk.insert(Walk::begin(found, &matcher, budget)).chosen.is_some() {
-                // The sooner the chosen documents are read, the less can happen to them.
-                *spent += matcher.work.take();
-            }
+        if let Some(found) = found
+            && progress.walk.insert(Walk::begin(found, &matcher, budget)).chosen.is_some()
+        {
+            // The sooner the chosen documents are read, the less can happen to them.
+            *spent += matcher.work.take();
         }
         let walk = progress.walk.as_mut().expect("the candidates are found");
         let is_finished = walk.step(&matcher, budget)?;

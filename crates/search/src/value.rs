@@ -100,11 +100,7 @@ impl Value {
 pub fn number_rank(number: f64) -> u64 {
     // Adding zero turns -0 into 0.
     let bits = if number.is_nan() { u64::MAX >> 1 } else { (number + 0.0).to_bits() };
-    if bits >> 63 == 0 {
-        bits | 1 << 63
-    } else {
-        !bits
-    }
+    if bits >> 63 == 0 { bits | 1 << 63 } else { !bits }
 }
 
 pub fn number_of_rank(rank: u64) -> f64 {

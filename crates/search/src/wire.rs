@@ -9,7 +9,7 @@ use crate::part::{Round, Window};
 use crate::pipeline::{Group, Moments, Pairs, Row, State};
 use crate::run::Statistics;
 use crate::value::Value;
-use slot::{slot_of, Slot};
+use slot::{Slot, slot_of};
 
 const VERSION: u8 = 1;
 /// Each step of a pipeline can put a map into a list.

@@ -1,6 +1,6 @@
 //! Commands and their replies, one line each.
 
-use crate::support::{bytes_of, show, slices, split, Node, Stored};
+use crate::support::{Node, Stored, bytes_of, show, slices, split};
 use resp::{Protocol, Reply};
 use search::{Definition, Family, Figures, InfoOptions, Part, Status};
 
@@ -245,8 +245,7 @@ fn scores_are_those_that_clients_expect() {
 
 #[test]
 fn json_documents() {
-    let schema =
-        "i ON JSON SCHEMA $.name AS name TEXT $.tags[*] AS tags TAG $.on AS on TAG $.n AS n NUMERIC \
+    let schema = "i ON JSON SCHEMA $.name AS name TEXT $.tags[*] AS tags TAG $.on AS on TAG $.n AS n NUMERIC \
         $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE";
     let a =
         r#"a {"name":["red fox","den"],"tags":["x,y","z"],"on":true,"n":[7,1],"v":[1,0],"more":{"k":null}}"#;
@@ -330,8 +329,10 @@ fn info_has_the_schema_and_the_failures() {
     ] {
         assert!(info(Protocol::Resp2).contains(part), "{part}");
     }
-    assert!(info(Protocol::Resp3)
-        .contains("{identifier code attribute code type TAG SEPARATOR , flags [CASESENSITIVE]}"));
+    assert!(
+        info(Protocol::Resp3)
+            .contains("{identifier code attribute code type TAG SEPARATOR , flags [CASESENSITIVE]}")
+    );
 }
 
 #[test]
@@ -339,15 +340,33 @@ fn pipelines() {
     let node = &mut shop();
     for (steps, expected) in [
         ("FILTER @price>4 SORTBY 2 @price DESC MAX 1", "[2 [price 20]]"),
-        ("LOAD 1 * GROUPBY 0 REDUCE COLLECT 5 FIELDS * LIMIT 3 1 AS c", "[1 [c [[title red wine body a\\-b run price 20]]]]"),
+        (
+            "LOAD 1 * GROUPBY 0 REDUCE COLLECT 5 FIELDS * LIMIT 3 1 AS c",
+            "[1 [c [[title red wine body a\\-b run price 20]]]]",
+        ),
         ("LOAD 1 * FILTER @price>10", "[1 [price 20]]"),
         ("LIMIT 1 1 SORTBY 1 @price", "[4 [price 3]]"),
         ("LOAD * FILTER @price==20", "[1 [price 20 title red wine body a\\-b run]]"),
-        ("GROUPBY 1 @code REDUCE COUNT 0", "[3 [code Ab __generated_aliascount 1] [code ab __generated_aliascount 1] [code nil __generated_aliascount 2]]"),
-        ("APPLY split(@tags) AS t GROUPBY 1 @t REDUCE MAX 1 price AS m FILTER @t=='fruit'", "[1 [t fruit m 5.5]]"),
-        ("GROUPBY 0 REDUCE QUANTILE 2 @price 0.5 AS q REDUCE COUNT_DISTINCTISH 1 @code AS d", "[1 [q 3 d 2]]"),
-        ("GROUPBY 0 REDUCE COLLECT 11 FIELDS 2 @__key @code SORTBY 2 @price DESC LIMIT 0 2 AS c", "[1 [c [[__key d] [__key b code ab]]]]"),
-        ("GROUPBY 1 @code REDUCE COUNT 0 AS c GROUPBY 1 @c REDUCE TOLIST 1 @code AS l", "[2 [c 1 l [Ab ab]] [c 2 l []]]"),
+        (
+            "GROUPBY 1 @code REDUCE COUNT 0",
+            "[3 [code Ab __generated_aliascount 1] [code ab __generated_aliascount 1] [code nil __generated_aliascount 2]]",
+        ),
+        (
+            "APPLY split(@tags) AS t GROUPBY 1 @t REDUCE MAX 1 price AS m FILTER @t=='fruit'",
+            "[1 [t fruit m 5.5]]",
+        ),
+        (
+            "GROUPBY 0 REDUCE QUANTILE 2 @price 0.5 AS q REDUCE COUNT_DISTINCTISH 1 @code AS d",
+            "[1 [q 3 d 2]]",
+        ),
+        (
+            "GROUPBY 0 REDUCE COLLECT 11 FIELDS 2 @__key @code SORTBY 2 @price DESC LIMIT 0 2 AS c",
+            "[1 [c [[__key d] [__key b code ab]]]]",
+        ),
+        (
+            "GROUPBY 1 @code REDUCE COUNT 0 AS c GROUPBY 1 @c REDUCE TOLIST 1 @code AS l",
+            "[2 [c 1 l [Ab ab]] [c 2 l []]]",
+        ),
         ("GROUPBY 1 @code APPLY @price AS p", "ERR Property `price` not loaded nor in schema"),
         ("GROUPBY 0 REDUCE MEDIAN 1 @price", "ERR No such reducer: MEDIAN"),
     ] {

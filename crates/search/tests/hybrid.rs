@@ -1,6 +1,6 @@
 //! FT.HYBRID. A vector is a letter, so the distance is the square of the difference between two letters.
 
-use crate::support::{bytes_of, show, split, Node, Stored};
+use crate::support::{Node, Stored, bytes_of, show, split};
 use resp::Protocol;
 use search::STEP;
 

@@ -4,7 +4,7 @@ mod support;
 
 use peak_alloc::PeakAlloc;
 use slot::slot_of;
-use support::{split, Node, Random, Stored};
+use support::{Node, Random, Stored, split};
 
 #[global_allocator]
 static ALLOCATOR: PeakAlloc = PeakAlloc;

@@ -1,6 +1,6 @@
 //! Random changes and queries, against a model that scans all documents.
 
-use crate::support::{split, Node, Random, Stored};
+use crate::support::{Node, Random, Stored, split};
 use resp::Response;
 use slot::slot_of;
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,7 +5,7 @@
 //!
 //! In `text.jsonl.xz` and `aggregate.jsonl.xz`, a line has the commands of a `setup`, or a `command` with its `reply` or `error`.
 
-use crate::support::{split, Node, Stored};
+use crate::support::{Node, Stored, split};
 use resp::Response;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Rows are ranked first and loaded later, and cursors hold little.
 
-use crate::support::{bytes_of, show, split, Node, Random, Stored};
+use crate::support::{Node, Random, Stored, bytes_of, show, split};
 use resp::{Protocol, Response};
 use search::{Answer, Need, STEP};
 

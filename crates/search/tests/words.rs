@@ -49,13 +49,20 @@ fn summarize_keeps_the_best_fragments_in_their_order() {
     let text = "a t 'one fox two three four five six seven\n red  fox eight nine ten eleven twelve red.' u 'just some other words'";
     let node = &mut node("i SCHEMA t TEXT u TEXT", &[text]);
     for (options, expected) in [
-        ("FIELDS 1 t LEN 4", "t one fox two... seven red fox eight... twelve red....  u just some other words"),
+        (
+            "FIELDS 1 t LEN 4",
+            "t one fox two... seven red fox eight... twelve red....  u just some other words",
+        ),
         ("LEN 2 FRAGS 1 SEPARATOR | HIGHLIGHT TAGS ( )", "t (red) (fox)| u just some"),
         ("LEN 0 FRAGS 2 SEPARATOR |", "t fox|red| u "),
         ("LEN 9223372036854775807 FIELDS 1 t", "ERR Unknown argument"),
-        ("FIELDS 1 t LEN 9223372036854775807 SEPARATOR |", "t one fox two three four five six seven red fox eight nine ten eleven twelve red.| u just some other words"),
+        (
+            "FIELDS 1 t LEN 9223372036854775807 SEPARATOR |",
+            "t one fox two three four five six seven red fox eight nine ten eleven twelve red.| u just some other words",
+        ),
     ] {
-        let expected = if expected.starts_with("ERR") { expected.into() } else { format!("[1 a [{expected}]]") };
+        let expected =
+            if expected.starts_with("ERR") { expected.into() } else { format!("[1 a [{expected}]]") };
         check(node, &format!("FT.SEARCH i 'red fox' SUMMARIZE {options}"), &expected);
     }
 }

@@ -13,7 +13,7 @@
 use crate::{config_check, doctor_report, health, local_cluster, logging, start};
 use clap::{Parser, Subcommand};
 use commands::reason;
-use config::{glob, Launch, Sources};
+use config::{Launch, Sources, glob};
 use std::error::Error;
 use std::ffi::{OsStr, OsString};
 use std::io::Read;

@@ -46,7 +46,9 @@ fn load(file: &Path, sources: &mut dyn Sources) -> Result<Vec<String>, Box<dyn E
         && dir.is_relative()
         && !config.cluster_config_file().is_some_and(|it| path(it).exists())
     {
-        say("No node has run in this directory. To compare the users with the cluster's, check in the node's data directory.");
+        say(
+            "No node has run in this directory. To compare the users with the cluster's, check in the node's data directory.",
+        );
     }
     lay_cluster_settings_over(&mut config.clone())?;
     if config.aclfile().is_some() || config.acl_cluster() {

@@ -4,9 +4,9 @@
 //! cannot be used, with `io-engine uring`. Other findings only make a line in the log.
 
 use config::IoEngine;
-use runtime::doctor::{examine, io_uring_obstacle, Finding, Needs, Obstacle};
-use runtime::processors::Processors;
 use runtime::Engine;
+use runtime::doctor::{Finding, Needs, Obstacle, examine, io_uring_obstacle};
+use runtime::processors::Processors;
 use std::error::Error;
 use std::process::ExitCode;
 

@@ -19,7 +19,7 @@ pub use commands::health::Verdict;
 
 use crate::assembly::Access;
 use crate::messages::Inbound;
-use runtime::mailbox::{mailbox, Notify};
+use runtime::mailbox::{Notify, mailbox};
 use std::time::Duration;
 
 /// The pause after an answer. A flood of probes wakes the cores no more often than this.

@@ -12,7 +12,7 @@
 
 use commands::core_ports::CorePorts;
 use config::Config;
-use runtime::data::{check_free, overlap, Listener, ListenerChange, TcpOptions};
+use runtime::data::{Listener, ListenerChange, TcpOptions, check_free, overlap};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
@@ -146,7 +146,7 @@ pub fn addresses(
 pub fn bus_port(config: &Config) -> Result<u16, &'static str> {
     let clients = match (config.tls_cluster(), config.tls_port()) {
         (true, 0) => {
-            return Err("tls-cluster needs tls-port: the nodes of such a cluster know each other by it.")
+            return Err("tls-cluster needs tls-port: the nodes of such a cluster know each other by it.");
         }
         (true, tls_port) => tls_port,
         (false, _) => config.port(),

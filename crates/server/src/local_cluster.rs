@@ -25,7 +25,7 @@ mod view;
 
 use clap::builder::ArgPredicate::IsPresent;
 use events::Event;
-use node::{quoted, Node};
+use node::{Node, quoted};
 use runtime::thread;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -37,7 +37,7 @@ use std::process::ExitCode;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 use tools::transport::TlsOptions;
-use view::{Role, Roles, View, SLOTS};
+use view::{Role, Roles, SLOTS, View};
 
 /// The distance from a node's port to its bus port.
 const BUS_OFFSET: u16 = 10_000;
@@ -547,9 +547,9 @@ fn port_is_free(port: u16) -> Result<(), String> {
             }
             Err(error) => {
                 return Err(format!(
-                "Port {port} cannot be used: {error}. Stop what has it, or choose other ports with --port \
+                    "Port {port} cannot be used: {error}. Stop what has it, or choose other ports with --port \
                      (make cluster PORT=...)."
-            ))
+                ));
             }
         }
     }

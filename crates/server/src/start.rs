@@ -16,8 +16,8 @@ use config::{Config, Launch};
 use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig, RingSizes};
 use runtime::mailbox::Sender;
 use runtime::memory_limit::MemoryLimits;
-use runtime::processors::{Processors, MOST_CORES};
-use runtime::{thread, Engine};
+use runtime::processors::{MOST_CORES, Processors};
+use runtime::{Engine, thread};
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -141,7 +141,8 @@ fn limit_clients(config: &mut Config, cores: usize) {
                 "You requested maxclients of {} requiring at least {} max file descriptors. The limit on open files is \
                  lower and cannot be raised so far. maxclients has been reduced to {clients}.",
                 config.maxclients(),
-                u64::from(config.maxclients()) * files_of_client(config) + files_besides_clients(config, cores)
+                u64::from(config.maxclients()) * files_of_client(config)
+                    + files_besides_clients(config, cores)
             );
             config.lower_maxclients(clients);
         }
@@ -193,10 +194,10 @@ fn greet(config: &Config, facts: &NodeFacts, notes: &[String]) {
 
 /// Warns if there is a journal that is not loaded: an operator could believe that it is.
 fn tell_of_journal(config: &Config) {
-    if let Some(name) = config.appenddirname().map(text).filter(|name| Path::new(name).exists()) {
-        if !config.appendonly() {
-            tracing::warn!("{name} is in the working directory and is NOT loaded, because appendonly is no.");
-        }
+    if let Some(name) = config.appenddirname().map(text).filter(|name| Path::new(name).exists())
+        && !config.appendonly()
+    {
+        tracing::warn!("{name} is in the working directory and is NOT loaded, because appendonly is no.");
     }
 }
 

@@ -34,14 +34,12 @@ pub struct Notifier(OsString);
 
 impl Supervisor {
     /// Finds the service manager that `supervised` names, and tells it that the node starts. If that fails, returns
-    /// also a message for the log, which does not run yet. Has to be called before any thread is started, because it
-    /// changes the environment.
+    /// also a message for the log, which does not run yet.
     pub fn find(config: &Config) -> (Supervisor, Option<String>) {
         let (systemd, upstart) = (std::env::var_os(SYSTEMD), std::env::var_os(UPSTART));
         let missing = |text: &str| (Supervisor::None, Some(text.to_owned()));
         match (config.supervised(), upstart, systemd) {
             (Supervised::Upstart | Supervised::Auto, Some(_), _) => {
-                std::env::remove_var(UPSTART);
                 let own = rustix::process::getpid();
                 match rustix::process::kill_process(own, rustix::process::Signal::STOP) {
                     Ok(()) => (Supervisor::Upstart, None),
@@ -93,10 +91,10 @@ impl Supervisor {
     }
 
     fn tell(&self, message: &str) {
-        if let Supervisor::Systemd(notifier) = self {
-            if let Err(error) = notifier.send(message) {
-                tracing::warn!("systemd supervision error: {error}");
-            }
+        if let Supervisor::Systemd(notifier) = self
+            && let Err(error) = notifier.send(message)
+        {
+            tracing::warn!("systemd supervision error: {error}");
         }
     }
 }

@@ -13,7 +13,7 @@
 //! A filter that does not scale has one sub-filter, with nearly the whole error rate. If it comes from Redis, it keeps Redis's options.
 //! If it is made here, it has a name of our own, with 0 as options and as expansion, because nodes of version 0.7 read only that.
 
-use crate::{array, math, murmur, raise, require, Refused, Room, MAX_ARRAY, MAX_TOTAL};
+use crate::{MAX_ARRAY, MAX_TOTAL, Refused, Room, array, math, murmur, raise, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::Gathering;
@@ -117,7 +117,7 @@ impl SubFilter {
 
     /// Returns the bits of an item, each as the index of a byte and a mask.
     #[inline]
-    fn bits(&self, Hashes(first, step): Hashes) -> impl Iterator<Item = (usize, u8)> {
+    fn bits(&self, Hashes(first, step): Hashes) -> impl Iterator<Item = (usize, u8)> + use<> {
         let bits = self.bitmap.len() as u64 * 8;
         (0..u64::from(self.hashes)).map(move |index| {
             let bit = first.wrapping_add(index.wrapping_mul(step)) % bits;

@@ -8,7 +8,7 @@
 //!
 //! Numbers are little-endian. Every chunk has the mark, so that no chunk of another server is ever written into a filter.
 
-use crate::{array, Refused, Room};
+use crate::{Refused, Room, array};
 use datatypes::extension::{Extension, Field, Fields, Kind, Loaded, ReadField, Value};
 
 /// The iterator that comes with the first chunk.

@@ -8,7 +8,7 @@
 //!     fields    width, depth, total, the rows of u32
 //! ```
 
-use crate::{array, math, murmur, raise, require, Refused, Room, MAX_TOTAL};
+use crate::{MAX_TOTAL, Refused, Room, array, math, murmur, raise, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::Gathering;

@@ -16,7 +16,7 @@
 //!
 //! How Redis finds the second bucket is not known here. So its filters are refused, and these have a format of their own.
 
-use crate::{array, murmur, raise, require, Refused, Room, MAX_ARRAY, MAX_TOTAL};
+use crate::{MAX_ARRAY, MAX_TOTAL, Refused, Room, array, murmur, raise, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::Gathering;

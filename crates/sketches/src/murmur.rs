@@ -1,6 +1,6 @@
 //! Austin Appleby's MurmurHash2, in the two widths that Redis's sketches use. Words are little-endian on every machine.
 
-pub(crate) use datatypes::murmur::{hash as hash64, M as M64};
+pub(crate) use datatypes::murmur::{M as M64, hash as hash64};
 
 const M32: u32 = 0x5bd1_e995;
 

@@ -15,7 +15,7 @@
 //!
 //! Not here: the estimates (`t_digest/estimate.rs`).
 
-use crate::{math, raise, require, Refused, Room, MAX_TOTAL};
+use crate::{MAX_TOTAL, Refused, Room, math, raise, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Value};
 use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::Gathering;

@@ -15,7 +15,7 @@
 //! 2. Where Redis stores a stale pointer in an entry, we store the state of the dice. Any number serves as a state, and a value
 //!    whose entries are all empty has not used its dice.
 
-use crate::{array, murmur, require, Refused, Room};
+use crate::{Refused, Room, array, murmur, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Value};
 use datatypes::footprint::{allocated, of_vector};
 use datatypes::gather::Gathering;

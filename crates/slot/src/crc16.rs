@@ -45,7 +45,7 @@ pub fn crc16(bytes: &[u8]) -> u16 {
     for (table, &byte) in DISTANCE.iter().zip(head.iter().rev()) {
         crc ^= table[byte as usize];
     }
-    for block in blocks.chunks_exact(BLOCK) {
+    for block in blocks.as_chunks::<BLOCK>().0 {
         let [high, low] = crc.to_be_bytes();
         crc = DISTANCE[15][(block[0] ^ high) as usize] ^ DISTANCE[14][(block[1] ^ low) as usize];
         for distance in 0..BLOCK - 2 {

@@ -3,7 +3,7 @@
 //! The slots of a node are divided into as many *slices* as the node has cores ([`home_of`]). While all cores are active, each holds
 //! the slice with its own number. The slice of a parked core is held by an active one.
 
-use crate::{home_of, Slot, SLOTS_IN_A_ROW, SLOT_COUNT};
+use crate::{SLOT_COUNT, SLOTS_IN_A_ROW, Slot, home_of};
 
 /// Returns the numbers of the bits that are set, in ascending order. Sets of cores and sets of slices have one bit for each.
 pub fn ones(mut set: u64) -> impl Iterator<Item = u8> + Clone {

@@ -23,7 +23,7 @@ mod set;
 mod tag;
 
 pub use self::crc16::crc16;
-pub use homes::{ones, Homes};
+pub use homes::{Homes, ones};
 pub use range::{ParseRangeError, SlotRange};
 pub use set::{Ranges, SlotSet, Slots};
 pub use tag::tag_of;
@@ -49,11 +49,7 @@ impl Slot {
     /// Returns the slot with this number, or `None` if there is none.
     #[inline]
     pub const fn new(number: u16) -> Option<Slot> {
-        if number < SLOTS {
-            Some(Slot(number))
-        } else {
-            None
-        }
+        if number < SLOTS { Some(Slot(number)) } else { None }
     }
 
     /// Returns the slot's number.
@@ -166,8 +162,8 @@ pub fn hashed_part(key: &[u8]) -> &[u8] {
 fn has_brace(key: &[u8]) -> bool {
     let Some(last) = key.last_chunk::<8>() else { return key.contains(&b'{') };
     let mut found = braces(*last);
-    for eight in key.chunks_exact(8) {
-        found |= braces(eight.try_into().expect("chunks of eight"));
+    for eight in key.as_chunks::<8>().0 {
+        found |= braces(*eight);
     }
     found != 0
 }

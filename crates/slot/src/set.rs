@@ -3,7 +3,7 @@
 //! The `n`-th 64-bit word has the slots `64n..64n + 64`, the lowest slot in the lowest bit. Written in little endian,
 //! the words are the bus's bitmap (slot `s` is bit `s % 8` of byte `s / 8`).
 
-use crate::{rows_of, Slot, SlotRange, SLOTS_IN_A_ROW, SLOT_COUNT};
+use crate::{SLOT_COUNT, SLOTS_IN_A_ROW, Slot, SlotRange, rows_of};
 use std::fmt;
 
 const WORDS: usize = SLOT_COUNT / 64;
@@ -131,7 +131,7 @@ impl SlotSet {
     /// Returns the bitmap of the bus: slot `s` is bit `s % 8` of byte `s / 8`.
     pub fn to_bitmap(&self) -> [u8; BITMAP_BYTES] {
         let mut bitmap = [0; BITMAP_BYTES];
-        for (bytes, word) in bitmap.chunks_exact_mut(8).zip(&self.words) {
+        for (bytes, word) in bitmap.as_chunks_mut::<8>().0.iter_mut().zip(&self.words) {
             bytes.copy_from_slice(&word.to_le_bytes());
         }
         bitmap
@@ -140,8 +140,8 @@ impl SlotSet {
     /// Returns the set that a bitmap of the bus contains.
     pub fn from_bitmap(bitmap: &[u8; BITMAP_BYTES]) -> SlotSet {
         let mut set = SlotSet::new();
-        for (word, bytes) in set.words.iter_mut().zip(bitmap.chunks_exact(8)) {
-            *word = u64::from_le_bytes(bytes.try_into().expect("chunks of eight"));
+        for (word, bytes) in set.words.iter_mut().zip(bitmap.as_chunks::<8>().0) {
+            *word = u64::from_le_bytes(*bytes);
         }
         set
     }

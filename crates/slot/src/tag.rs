@@ -1,6 +1,6 @@
 //! A short hash tag for each slot, the same that Valkey has in the cursors of CLUSTERSCAN.
 
-use crate::{slot_of, Slot, SLOT_COUNT};
+use crate::{SLOT_COUNT, Slot, slot_of};
 use std::sync::LazyLock;
 
 const ALPHABET: &[u8] = b"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";

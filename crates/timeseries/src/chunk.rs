@@ -10,7 +10,7 @@
 //! The first sample takes no bits. A plain chunk has 64 bits for each time and each value.
 
 use crate::aggregate::Summary;
-use crate::{Sample, LATEST_TIME};
+use crate::{LATEST_TIME, Sample};
 use datatypes::footprint;
 
 /// The bits of a change of the distance, by the number of ones before it.
@@ -195,9 +195,10 @@ impl Chunk {
         }
         self.bytes.resize(length, 0);
         let shifted = u128::from(number & u64::MAX >> (64 - bits)) << shift;
-        for (word, half) in self.bytes[at..].chunks_exact_mut(8).zip([shifted as u64, (shifted >> 64) as u64])
+        for (word, half) in
+            self.bytes[at..].as_chunks_mut::<8>().0.iter_mut().zip([shifted as u64, (shifted >> 64) as u64])
         {
-            let old = u64::from_le_bytes((&*word).try_into().expect("eight bytes"));
+            let old = u64::from_le_bytes(*word);
             word.copy_from_slice(&(old | half).to_le_bytes());
         }
     }

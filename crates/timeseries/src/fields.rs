@@ -15,7 +15,7 @@ use crate::chunk::{Chunk, End};
 use crate::notes;
 use crate::rule::{Figures, Open, Rule};
 use crate::series::{Policy, Series};
-use crate::{Sample, LATEST_TIME};
+use crate::{LATEST_TIME, Sample};
 use datatypes::extension::{Field, Format, Kind, Label, Value};
 use datatypes::gather::Gathering;
 use std::fmt::Write;
@@ -101,11 +101,7 @@ impl Value for Series {
     fn format(&self) -> Format {
         let is_confirmed =
             matches!(self.options.policy, None | Some(Policy::Block)) && !self.options.is_plain;
-        if is_confirmed && self.links.is_none() {
-            OF_REDIS
-        } else {
-            OWN
-        }
+        if is_confirmed && self.links.is_none() { OF_REDIS } else { OWN }
     }
 
     fn memory(&self) -> usize {

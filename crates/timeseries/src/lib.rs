@@ -23,7 +23,7 @@ mod tests;
 pub use aggregate::{Aggregator, Buckets, Summary};
 pub use fields::KIND;
 pub use filter::{BadFilter, ByName, Filter};
-pub use range::{Aggregation, Range, Stamp, TooManyEmpty, MOST_EMPTY};
+pub use range::{Aggregation, MOST_EMPTY, Range, Stamp, TooManyEmpty};
 pub use reduce::{Reducer, Tally};
 pub use rule::{Change, Compacted, Rule};
 pub use series::{Added, ChunkFigures, IfLost, Options, Policy, Refused, Series};

@@ -4,9 +4,9 @@ use crate::aggregate::{Aggregator, Buckets, Summary};
 use crate::chunk::Chunk;
 use crate::fields::{COMPRESSED, OF_CHUNK, OF_OLD_REDIS, OF_RULE, OWN, PLAIN};
 use crate::notes::Notes;
-use crate::rule::{summarize_sealed, Figures, Open, Rule};
+use crate::rule::{Figures, Open, Rule, summarize_sealed};
 use crate::series::{Options, Policy, Samples, Series};
-use crate::{Sample, LATEST_TIME};
+use crate::{LATEST_TIME, Sample};
 use datatypes::extension::{Extension, Fields, Format, Invalid, Label, Loaded, ReadField, Unfinished};
 
 /// No series has nearly so many rules. Each chunk costs some work for each of them.

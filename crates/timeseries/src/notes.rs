@@ -14,7 +14,7 @@ use crate::aggregate::Summary;
 use crate::fields::OF_CHUNK;
 use crate::load::demand;
 use crate::rule::{Expired, Figures, Open, Rule};
-use crate::{Sample, Series, LATEST_TIME};
+use crate::{LATEST_TIME, Sample, Series};
 use datatypes::extension::{Field, Invalid};
 
 const TAG: &[u8] = b"rule note 1";

@@ -1,7 +1,7 @@
 //! Queries of a span of time: the samples that pass some filters, or a row of values for each bucket.
 
 use crate::aggregate::{Aggregator, Buckets, Frame, Summary};
-use crate::{Sample, Series, LATEST_TIME};
+use crate::{LATEST_TIME, Sample, Series};
 use std::ops::RangeInclusive;
 
 /// A query gives rows for so many empty buckets of a series at most.
@@ -256,10 +256,6 @@ impl<'a> Around<'a> {
             self.passed = Some(sample);
         }
         let far = self.coming.peek().copied();
-        if self.is_reverse {
-            (far, near)
-        } else {
-            (near, far)
-        }
+        if self.is_reverse { (far, near) } else { (near, far) }
     }
 }

@@ -15,9 +15,9 @@
 //!    With `twa`, that includes a correction of the first number behind such a bucket.
 //! 6. A deletion takes no value away from a bucket whose samples stay. If such a bucket is open again, each change is written at once.
 
+use crate::Sample;
 use crate::aggregate::{Aggregator, Buckets, Frame, Summary};
 use crate::series::Samples;
-use crate::Sample;
 use std::cmp::Ordering;
 use std::ops::Range;
 
@@ -269,10 +269,9 @@ impl Rule {
         let start = self.start_of(last.time);
         // A bucket that cannot be computed does not follow a deletion that a primary sends.
         if start >= self.whole_from {
-            assert!(open
-                .summary
-                .ends()
-                .is_none_or(|(first, end)| start <= first.time && end.time < last.time));
+            assert!(
+                open.summary.ends().is_none_or(|(first, end)| start <= first.time && end.time < last.time)
+            );
             assert!(open.summary.count <= self.figures(samples, start..last.time).summary.count);
         }
     }

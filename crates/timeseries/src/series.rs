@@ -5,8 +5,8 @@
 mod samples;
 mod tree;
 
-use crate::rule::{summarize_sealed, Arrival, Change, Compacted, Rule};
-use crate::{Sample, LATEST_TIME};
+use crate::rule::{Arrival, Change, Compacted, Rule, summarize_sealed};
+use crate::{LATEST_TIME, Sample};
 use datatypes::extension::{Label, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
 use samples::Layout;

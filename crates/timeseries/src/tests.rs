@@ -1,7 +1,7 @@
 //! The work and the memory that changes take, and damaged fields. The results are compared with a model in `crates/testing/structures`.
 
 use crate::fields::{OF_CHUNK, OF_OLD_REDIS};
-use crate::{Aggregator, Buckets, Options, Policy, Rule, Sample, Series, KIND, LATEST_TIME};
+use crate::{Aggregator, Buckets, KIND, LATEST_TIME, Options, Policy, Rule, Sample, Series};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Loaded, ReadField, Value};
 use std::cell::Cell;
 use std::collections::BTreeSet;

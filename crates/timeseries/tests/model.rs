@@ -92,11 +92,7 @@ fn expected(model: &Model, aggregator: Aggregator, (from, to, end): (u64, u64, u
         _ => {
             let means: Vec<f64> =
                 (from..to).filter_map(|time| Some((at(time)? + at(time + 1)?) / 2.0)).collect();
-            if means.is_empty() {
-                values[0]
-            } else {
-                means.iter().sum::<f64>() / means.len() as f64
-            }
+            if means.is_empty() { values[0] } else { means.iter().sum::<f64>() / means.len() as f64 }
         }
     }
 }

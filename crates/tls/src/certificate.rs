@@ -1,7 +1,7 @@
 //! Reads X.509 certificates: from PEM files, and the few fields that a node shows or acts on.
 
 use crate::files::File;
-use crate::{pem, LoadError};
+use crate::{LoadError, pem};
 use rustls::pki_types::CertificateDer;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 

@@ -3,9 +3,9 @@
 use crate::certificate::{self, Summary};
 use crate::files::PairFiles;
 use crate::trust::{Side, Trust};
-use crate::{error, Error, LoadError};
-use pkcs8::der::pem;
+use crate::{Error, LoadError, error};
 use pkcs8::EncryptedPrivateKeyInfoRef;
+use pkcs8::der::pem;
 use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, UnixTime};

@@ -4,8 +4,8 @@
 //! missing line end, as `cat` leaves them between two files, does no harm. An indented certificate does not count, as in OpenSSL,
 //! and [`read`] tells of it.
 
-use crate::files::File;
 use crate::LoadError;
+use crate::files::File;
 use base64::Engine;
 use x509_parser::asn1_rs::{Any, Class, FromDer};
 

@@ -9,10 +9,10 @@
 //! 2. Output has to reach the socket in the order in which it was made.
 //! 3. After an error, [`Session::flush`] gives the alert that tells the peer why. Then the connection has to be closed.
 
+use crate::Error;
 use crate::certificate::{self, NameField};
 use crate::standing::{Half, Standing, Term};
 use crate::trust::Side;
-use crate::Error;
 use rustls::pki_types::UnixTime;
 use rustls::{CertificateError, Connection, HandshakeKind};
 use std::io::{BufRead, Write};

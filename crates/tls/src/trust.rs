@@ -10,10 +10,10 @@
 mod aws_lc;
 mod member;
 
+use crate::LoadError;
 use crate::certificate::Summary;
 use crate::files::File;
 use crate::pem::{self, Marks};
-use crate::LoadError;
 use aws_lc::{Rules, Verdict};
 use aws_lc_sys as sys;
 use member::Member;

@@ -3,12 +3,12 @@
 
 use crate::certificate;
 use crate::trust::{Side, Trust};
+use rustls::ProtocolVersion::{self, TLSv1_2 as TLS12, TLSv1_3 as TLS13};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_name;
-use rustls::crypto::{aws_lc_rs, verify_tls13_signature_with_raw_key, WebPkiSupportedAlgorithms};
+use rustls::crypto::{WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls13_signature_with_raw_key};
 use rustls::pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::ProtocolVersion::{self, TLSv1_2 as TLS12, TLSv1_3 as TLS13};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, SignatureScheme};
 use std::sync::{Arc, LazyLock};
 use webpki::RawPublicKeyEntity;
@@ -162,7 +162,7 @@ fn verify_signature(
                     .any(|it| it.verify_signature(&info.subject_public_key.data, text, signature).is_ok())
         }
         None if version == TLS13 => {
-            return verify_tls13_signature_with_raw_key(text, &key, signed, &ALGORITHMS)
+            return verify_tls13_signature_with_raw_key(text, &key, signed, &ALGORITHMS);
         }
         None => RawPublicKeyEntity::try_from(&key).is_ok_and(|key| {
             algorithms(signed.scheme).any(|it| key.verify_signature(*it, text, signature).is_ok())

@@ -23,10 +23,10 @@ mod series;
 pub(crate) use series::point_to_latest;
 
 use crate::client::{Access, Address, Login};
-use crate::members::{ask_all, connect_any, Primary};
+use crate::members::{Primary, ask_all, connect_any};
 use crate::output::{create, new_path, sync_directory_of, with_ending};
 use crate::progress::Progress;
-use crate::snapshot::{Snapshot, CANCELLED};
+use crate::snapshot::{CANCELLED, Snapshot};
 use crate::terminal::{printable_message, say, warn};
 use manifest::{BackupFile, Manifest};
 use moves::Moves;
@@ -38,8 +38,8 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{channel, Sender};
-use std::thread::{scope, Scope, ScopedJoinHandle};
+use std::sync::mpsc::{Sender, channel};
+use std::thread::{Scope, ScopedJoinHandle, scope};
 use std::time::SystemTime;
 
 /// How often nodes are asked for another snapshot because slots have moved.
@@ -113,7 +113,7 @@ fn begin_directory(path: &Path) -> Result<File, Box<dyn Error>> {
     match lock.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
-            return Err(format!("Another backup is being written to {}.", path.display()).into())
+            return Err(format!("Another backup is being written to {}.", path.display()).into());
         }
         Err(TryLockError::Error(error)) => return Err(failed(error).into()),
     }

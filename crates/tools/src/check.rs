@@ -111,11 +111,7 @@ enum Verdict {
 
 impl Verdict {
     fn good_if(is_good: bool) -> Verdict {
-        if is_good {
-            Verdict::Good
-        } else {
-            Verdict::Damaged
-        }
+        if is_good { Verdict::Good } else { Verdict::Damaged }
     }
 }
 

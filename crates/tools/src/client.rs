@@ -1,8 +1,8 @@
 //! A connection to a node: it sends commands and waits for their replies.
 
-use crate::names::{Names, CONNECT_WITHIN};
+use crate::names::{CONNECT_WITHIN, Names};
 use crate::transport::{Stream, TlsOptions, Transport};
-use resp::{read_response, write_command, Response};
+use resp::{Response, read_response, write_command};
 use std::error::Error;
 use std::ffi::OsString;
 use std::fmt;

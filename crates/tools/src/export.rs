@@ -13,8 +13,8 @@ use crate::progress::Progress;
 use crate::rdb_writer::RdbWriter;
 use crate::snapshot::{Received, Snapshot};
 use crate::terminal::{printable_message, quoted, say, say_lines};
-use rdb::file::{header, ARRAYS, FIELD_EXPIRY};
 use rdb::FIRST_VALKEY_VERSION;
+use rdb::file::{ARRAYS, FIELD_EXPIRY, header};
 use slot::SLOT_COUNT;
 use std::error::Error;
 use std::fs;
@@ -138,7 +138,7 @@ fn write_fitting(
             return Err(format!(
                 "{warnings}No file was written. Choose --rdb-version {needed}, or add --allow-loss."
             )
-            .into())
+            .into());
         }
         _ => {}
     }

@@ -65,7 +65,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         match ask(&transport, &host, port, &request).and_then(|answer| zone_in(&answer, &options.pod)) {
             Ok(zone) => break zone,
             Err(why) if began.elapsed().as_secs() >= options.timeout.into() => {
-                return Err(format!("The zone of {} is not known: {why}", options.pod).into())
+                return Err(format!("The zone of {} is not known: {why}", options.pod).into());
             }
             Err(_) => std::thread::sleep(PAUSE),
         }

@@ -41,8 +41,8 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::atomic::AtomicBool;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 /// How often a standby tries to reach its sides at its start.

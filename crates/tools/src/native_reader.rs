@@ -1,8 +1,8 @@
 //! Reads the keys of a snapshot in the native format of Ringslot. Damage costs only the keys that it touches.
 
-use crate::key_reader::{reading_limits, Found, Visit};
+use crate::key_reader::{Found, Visit, reading_limits};
 use commands::facts::REDIS_VERSION;
-use native_snapshot::{Corrupt, Facts, Salvaged, Salvager, MAGIC};
+use native_snapshot::{Corrupt, Facts, MAGIC, Salvaged, Salvager};
 use std::error::Error;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};

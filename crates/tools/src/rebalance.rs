@@ -13,16 +13,16 @@ mod jobs;
 mod mover;
 mod sizes;
 
-use crate::client::{info_field, Access, Address, Client, Login};
-use crate::members::{self, ask_all, connect_any, ranges, Primary, AGREE_WITHIN, PAUSE};
+use crate::client::{Access, Address, Client, Login, info_field};
+use crate::members::{self, AGREE_WITHIN, PAUSE, Primary, ask_all, connect_any, ranges};
 use crate::terminal::say;
-use cluster::balance::{plan, Givers, Share, Transfer};
 use cluster::NodeId;
+use cluster::balance::{Givers, Share, Transfer, plan};
 use indicatif::HumanBytes;
 use mover::Mover;
 use resp::Response;
 use sizes::Sizes;
-use slot::{Slot, SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot, SlotSet};
 use std::error::Error;
 use std::process::ExitCode;
 use std::str::FromStr;
@@ -185,7 +185,9 @@ fn await_voters(owners: &[Primary], login: &Login) -> Result<(), Box<dyn Error>>
         left.iter().any(|address| cluster_info_has(address, login, "cluster_voters:"))
     };
     if left.len() < 3 && (0..10).any(lists_voters) {
-        say("The drained nodes are voters. Remove one at a time, and send CLUSTER FORGET for it before the next.");
+        say(
+            "The drained nodes are voters. Remove one at a time, and send CLUSTER FORGET for it before the next.",
+        );
         return Ok(());
     }
     let voters = |address: &Address| -> Result<Option<usize>, String> {
@@ -308,7 +310,7 @@ fn shares(
                 say(format!("{name} has no slots. It is a replica of {}, whose slots stay.", primary.address))
             }
             false => {
-                return Err(format!("{name} is a replica. Name its primary, {}.", primary.address).into())
+                return Err(format!("{name} is a replica. Name its primary, {}.", primary.address).into());
             }
         }
     }
@@ -395,8 +397,9 @@ fn note_wanted_shards(primaries: &[Primary], shares: &[Share], login: &Login) ->
 /// Returns a field of a reply that has names and values in turn.
 fn field<'a>(reply: &'a Response, name: &str) -> Option<&'a Response> {
     let Response::Array(items) = reply else { return None };
-    let is_named = |pair: &&[Response]| matches!(&pair[0], Response::Text(text) if text == name.as_bytes());
-    items.chunks_exact(2).find(is_named).map(|pair| &pair[1])
+    let is_named =
+        |pair: &&[Response; 2]| matches!(&pair[0], Response::Text(text) if text == name.as_bytes());
+    items.as_chunks::<2>().0.iter().find(is_named).map(|pair| &pair[1])
 }
 
 fn text_of(reply: &Response, name: &str) -> Option<String> {

@@ -24,7 +24,7 @@ mod writer;
 
 use crate::client::{Access, Address, Client, Login};
 use crate::key_reader::Found;
-use crate::members::{connect_any, missing, primaries, ranges, Primary};
+use crate::members::{Primary, connect_any, missing, primaries, ranges};
 use crate::progress::Progress;
 use crate::terminal::say_lines;
 use abilities::{Formats, Limits};

@@ -9,7 +9,7 @@
 //!    disk gives that one to a replica which comes later. Its offset tells this, and then the node is asked again.
 //! 2. The file is read while it comes: its version, its structure, the number of its keys and its checksum.
 
-use crate::client::{info_field, Address, Client, Login};
+use crate::client::{Address, Client, Login, info_field};
 use crate::key_reader::LONGEST_STRING;
 use crate::terminal::printable_message;
 use crate::transport::Stream;

@@ -12,7 +12,7 @@ use console::advice::{Adviser, Finding};
 use console::directives::{self, Directives};
 use console::nodes::{self, Node, Way};
 use console::summary::{Condition, Summary};
-use console::{call, Answer, Call};
+use console::{Answer, Call, call};
 use resp::Response;
 use std::error::Error;
 use std::io::{self, Write};

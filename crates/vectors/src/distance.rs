@@ -60,11 +60,7 @@ pub(crate) fn prefetch<T>(_items: &[T]) {
 }
 
 const fn size_of_float(kind: u8) -> usize {
-    if kind == F32 {
-        4
-    } else {
-        2
-    }
+    if kind == F32 { 4 } else { 2 }
 }
 
 /// Reads a finite float from the beginning of `bytes`.
@@ -84,11 +80,7 @@ fn term<T, const L2: bool>(a: T, b: T) -> T
 where
     T: Copy + std::ops::Sub<Output = T> + std::ops::Mul<Output = T>,
 {
-    if L2 {
-        (a - b) * (a - b)
-    } else {
-        a * b
-    }
+    if L2 { (a - b) * (a - b) } else { a * b }
 }
 
 fn portable_floats<const TYPE: u8, const L2: bool>(a: &[u8], b: &[u8]) -> f32 {

@@ -20,7 +20,7 @@ mod search;
 pub(crate) use journal::Change;
 pub(crate) use search::Near;
 
-use crate::rows::{copy_with_capacity, Rows};
+use crate::rows::{Rows, copy_with_capacity};
 use datatypes::gather::Gathering;
 use std::collections::BTreeSet;
 
@@ -193,11 +193,7 @@ impl<D: Measure> Graph<D> {
 
     /// Returns how many links a node may get in this layer. A loaded node may have more.
     fn most_links(&self, layer: usize) -> usize {
-        if layer == 0 {
-            2 * self.m
-        } else {
-            self.m
-        }
+        if layer == 0 { 2 * self.m } else { self.m }
     }
 
     fn has_room(&self, at: u32, layer: usize) -> bool {

@@ -5,7 +5,7 @@ use acl::sharing::{self, Book, Change, Ledger, Sharing};
 use acl::{Context, User, Users};
 use commands::error::Way;
 use commands::rights::{self, Call};
-use commands::{acl_catalog, Session, Table};
+use commands::{Session, Table, acl_catalog};
 use resp::OwnedBatch;
 
 /// Checks one text.

@@ -1,6 +1,6 @@
 //! Reads anything as writes to an array or, after an `R`, as a line with a regular expression and then a text.
 
-use arrays::grep::{Grep, Test, EXPRESSION_MAX};
+use arrays::grep::{EXPRESSION_MAX, Grep, Test};
 use arrays::number::{Operation, Total};
 use arrays::{Array, Item, LAST_INDEX};
 use datatypes::extension::Extension;

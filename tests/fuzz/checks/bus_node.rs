@@ -329,10 +329,10 @@ impl World {
             },
             _ => Body::ManualFailoverStart,
         };
-        if let Body::Ping(heartbeat) | Body::Pong(heartbeat) | Body::Meet(heartbeat) = &body {
-            if !heartbeat.extensions.is_empty() {
-                header.message_flags.0 |= MessageFlags::EXT_DATA.0;
-            }
+        if let Body::Ping(heartbeat) | Body::Pong(heartbeat) | Body::Meet(heartbeat) = &body
+            && !heartbeat.extensions.is_empty()
+        {
+            header.message_flags.0 |= MessageFlags::EXT_DATA.0;
         }
         Message { header, body }.encode()
     }

@@ -3,8 +3,8 @@
 //!
 //! Few random texts compile. So each byte from 0x80 on stands for a piece of Lua.
 
-use commands::table::Trait;
 use commands::Table;
+use commands::table::Trait;
 use resp::{Args, Protocol, Reply};
 use script::{Answer, Scripting, Setup, Wish};
 

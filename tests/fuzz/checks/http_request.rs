@@ -1,6 +1,6 @@
 //! Bytes of a connection to the admin port: no panic, and the same requests however they are cut.
 
-use http::{guard, Reader, Status};
+use http::{Reader, Status, guard};
 
 /// Returns all that the admin port reads of each request, and whether the connection ends with a refusal.
 fn read(input: &[u8], piece: usize) -> (Vec<String>, Option<Status>) {

@@ -10,7 +10,7 @@
 //! 3. A write can be taken back.
 
 use datatypes::extension::{Extension, Fields, Loaded, ReadField};
-use json::{Arithmetic, Budget, Condition, Fragment, Json, Layout, Number, Origin, Path, Write, KIND};
+use json::{Arithmetic, Budget, Condition, Fragment, Json, KIND, Layout, Number, Origin, Path, Write};
 
 /// Bounds the time and the memory of one input.
 const TEXT_MAX: usize = 200_000;

@@ -9,7 +9,7 @@ mod support;
 
 use resp::Protocol;
 use search::{Answer, Figures, Need, Part, Round, Statistics};
-use support::{bytes_of, show, slices, split, Node, Stored};
+use support::{Node, Stored, bytes_of, show, slices, split};
 
 const SCHEMA: &str = "i SCHEMA t TEXT INDEXEMPTY u TEXT NOSTEM SORTABLE g TAG INDEXMISSING n NUMERIC p GEO \
     v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2";

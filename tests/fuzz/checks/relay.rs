@@ -1,7 +1,7 @@
 //! Reads anything as the state of RELAY, and as what a primary sends to a relay.
 
 use commands::facts::NodeFacts;
-use commands::{carried, Session};
+use commands::{Session, carried};
 use config::Config;
 use relay::{Account, Output, Relays, Route};
 use resp::{Protocol, Reply};

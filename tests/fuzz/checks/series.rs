@@ -2,8 +2,8 @@
 
 use datatypes::extension::{Field, Fields, Loaded, ReadField, Value};
 use timeseries::{
-    Aggregation, Aggregator, Buckets, Filter, Options, Policy, Range, Rule, Sample, Series, Stamp,
-    LATEST_TIME,
+    Aggregation, Aggregator, Buckets, Filter, LATEST_TIME, Options, Policy, Range, Rule, Sample, Series,
+    Stamp,
 };
 
 const BUCKETS: Buckets = Buckets { duration: 7, align: 3 };

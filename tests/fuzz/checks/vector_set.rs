@@ -2,7 +2,7 @@
 
 use datatypes::extension::{Field, Loaded, ReadField, Value};
 use vectors::filter::Filter;
-use vectors::set::{Query, VectorSet, KIND};
+use vectors::set::{KIND, Query, VectorSet};
 
 /// Checks that nothing panics, and that a set which is accepted can be searched, changed, saved and loaded.
 pub fn check(input: &[u8]) {

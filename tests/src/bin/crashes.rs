@@ -6,12 +6,11 @@
 //! The program ends with 1 at the first broken promise. `--keep` names a directory for a copy of the files that the node
 //! had after its last crash: `crashed-node`.
 
-use ringslot_tests::crashes::{run, Options, Policy};
+use ringslot_tests::crashes::{Options, Policy, run};
 use ringslot_tests::options::from_command_line;
 use std::process::ExitCode;
 
-const USAGE: &str =
-    "crashes [--seed N] [--cycles N] [--policy always|everysec|no|snapshots] [--cores N] [--clients N] \
+const USAGE: &str = "crashes [--seed N] [--cycles N] [--policy always|everysec|no|snapshots] [--cores N] [--clients N] \
                      [--stops yes|no] [--power-cuts yes|no] [--longest-ms N] [--filler N] [--keep DIRECTORY]";
 /// Each client has a database, and the last one has the keys that make files longer.
 const MOST_CLIENTS: usize = 15;
@@ -21,11 +20,7 @@ fn main() -> ExitCode {
     println!("{options:?}");
     let report = run(&options);
     println!("{report}");
-    if report.failure.is_none() {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    }
+    if report.failure.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn parse(mut args: impl Iterator<Item = String>) -> Result<Options, String> {

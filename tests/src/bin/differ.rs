@@ -8,12 +8,11 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use ringslot_tests::duel::{run, Length, Options};
+use ringslot_tests::duel::{Length, Options, run};
 use ringslot_tests::generator::Group;
 use ringslot_tests::options::from_command_line;
 
-const USAGE: &str =
-    "differ [--seed N] [--minutes M | --seconds S] [--cores N] [--resp3] [--cluster] [--failures N] [--steps N] \
+const USAGE: &str = "differ [--seed N] [--minutes M | --seconds S] [--cores N] [--resp3] [--cluster] [--failures N] [--steps N] \
      [--only GROUP,GROUP]";
 
 fn main() -> ExitCode {
@@ -21,11 +20,7 @@ fn main() -> ExitCode {
     println!("{options:?}");
     let report = run(&options);
     println!("{report}");
-    if report.failures.is_empty() {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    }
+    if report.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn parse(mut args: impl Iterator<Item = String>) -> Result<Options, String> {

@@ -3,7 +3,7 @@
 //! The program ends with 1 if Ringslot does worse in a kind of fault, or if a cluster does not recover. For each fault and server
 //! it starts itself again, in namespaces of its own, with `--play` and the path of that server.
 
-use ringslot_tests::failovers::comparison::{play, report, schedule, Fault, Kind, Outcome, Pair, KINDS};
+use ringslot_tests::failovers::comparison::{Fault, KINDS, Kind, Outcome, Pair, play, report, schedule};
 use ringslot_tests::namespaces::unshare;
 use ringslot_tests::options::from_command_line;
 use ringslot_tests::program::Program;

@@ -6,11 +6,10 @@
 
 use std::process::ExitCode;
 
-use ringslot_tests::memory::{run, Habit, Options, Way};
+use ringslot_tests::memory::{Habit, Options, Way, run};
 use ringslot_tests::options::from_command_line;
 
-const USAGE: &str =
-    "memory [--cores 1,8] [--commands NAME,PREFIX*,...] [--ways NAME,...] [--habits NAME,...] \
+const USAGE: &str = "memory [--cores 1,8] [--commands NAME,PREFIX*,...] [--ways NAME,...] [--habits NAME,...] \
                      [--seed N] [--part CALLS] [--jobs N] [--verbose yes|no]";
 
 fn main() -> ExitCode {

@@ -9,7 +9,7 @@
 //!
 //! Each client has a database of its own, so its data depends on its own writes alone, and on FLUSHALL.
 
-use super::data::{is_same, Change, Data, Span};
+use super::data::{Change, Data, Span, is_same};
 use crate::pair::show_args;
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};

@@ -6,7 +6,7 @@
 use crate::client::{Address, Client};
 use crate::process;
 use crate::reply::Value;
-use crate::server::{free_port, Setup, TempDir, STOP_DEADLINE};
+use crate::server::{STOP_DEADLINE, Setup, TempDir, free_port};
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Child, Stdio};

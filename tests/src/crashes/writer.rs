@@ -5,7 +5,7 @@ use super::data::Change;
 use super::now_ms;
 use crate::client::{Address, Client, ClientError};
 use crate::random::Random;
-use crate::reply::{encode, Value};
+use crate::reply::{Value, encode};
 use std::sync::{PoisonError, RwLock};
 
 /// Keys of each type. There are few, so that most writes change a key that exists.

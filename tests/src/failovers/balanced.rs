@@ -1,7 +1,7 @@
 //! Kills and cuts off the nodes of one shard with sync commit. The clients know only HAProxy, which has deploy/haproxy.cfg.
 
 use super::clerk::{Account, Clerk, Closer};
-use super::cluster::{shows, Cluster, PLAIN_PORT, RECOVERY};
+use super::cluster::{Cluster, PLAIN_PORT, RECOVERY, shows};
 use super::network::ip_of;
 use super::{CLIENTS, PATIENCE};
 use crate::client::Client;

@@ -1,14 +1,14 @@
 //! Clients that append and read, and keep account of all that they are told.
 
-use super::cluster::{call, connect, node_at, NODES, RECOVERY};
+use super::cluster::{NODES, RECOVERY, call, connect, node_at};
 use crate::client::Client;
 use crate::random::Random;
-use crate::reply::{encode, Value};
+use crate::reply::{Value, encode};
 use crate::wait;
 use history_check::{Event, Token, Told, Verdict};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// The number of hash tags, and so of slots with keys.
@@ -52,7 +52,10 @@ impl Account {
         let Verdict { acknowledged, reads, unknown, lost, taken_back, stale, wrong } = &verdict;
         println!(
             "{acknowledged} writes acknowledged, {} lost, {} wrong, {unknown} without a reply; {reads} reads, {} stale, {} taken back",
-            lost.len(), wrong.len(), stale.len(), taken_back.len()
+            lost.len(),
+            wrong.len(),
+            stale.len(),
+            taken_back.len()
         );
         verdict
     }

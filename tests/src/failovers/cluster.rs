@@ -1,6 +1,6 @@
 //! A cluster in which every node is on a host of its own.
 
-use super::network::{ip_of, Network};
+use super::network::{Network, ip_of};
 use crate::client::Client;
 use crate::nodes::{nodes, redis_cli_ok, slots};
 use crate::reply::Value;

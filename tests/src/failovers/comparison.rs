@@ -13,8 +13,8 @@ mod report;
 mod scene;
 mod writer;
 
-pub use faults::{Kind, KINDS};
-pub use report::{report, Pair};
+pub use faults::{KINDS, Kind};
+pub use report::{Pair, report};
 pub use writer::Outcome;
 
 use crate::program::Program;

@@ -1,7 +1,7 @@
 //! Tells a crash from a firewall, with real sockets and a node timeout that never passes.
 
-use super::cluster::{call, connect, shows, Cluster, Shard, NODES, RECOVERY};
-use crate::nodes::{nodes, NodeLine};
+use super::cluster::{Cluster, NODES, RECOVERY, Shard, call, connect, shows};
+use crate::nodes::{NodeLine, nodes};
 use crate::wait;
 use std::time::Duration;
 

@@ -4,14 +4,14 @@
 //! with two replicas and the same AOF. Its clients go to the primary, and its best replica is promoted at once.
 
 use crate::client::{Address, Client};
-use crate::nodes::{await_in_sync_set, await_synchronization, AGREE};
+use crate::nodes::{AGREE, await_in_sync_set, await_synchronization};
 use crate::one_address::Shard;
 use crate::program::Program;
 use crate::reply::Value;
 use crate::server::{Server, Setup};
 use crate::{replicas, wait};
-use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering::Relaxed};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// How many workers there are.

@@ -2,7 +2,7 @@
 //!
 //! Redis takes options behind the fields, too. Valkey takes repeated options, XX beside GT or LT, and NX and XX in HSETEX.
 
-use super::{Args, Family, Generator, FUTURE_MILLIS, FUTURE_SECONDS};
+use super::{Args, FUTURE_MILLIS, FUTURE_SECONDS, Family, Generator};
 use crate::compare::Mask;
 
 const HASHES: &[&str] = &["hf1", "hf2", "{t}hf1"];

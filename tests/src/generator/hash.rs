@@ -4,7 +4,7 @@
 //! another type. The reference server has no expiry of fields, so unit tests have to test that. Fields come from a
 //! small range or a large one, or are unusual, so that hashes have both encodings and cross the thresholds.
 
-use super::{Args, Generator, FLOATS, PATTERNS, VALUES};
+use super::{Args, FLOATS, Generator, PATTERNS, VALUES};
 use crate::compare::Mask;
 
 const HASHES: &[&str] = &["h1", "h2", "h3", "{t}h1", "{t}h2"];

@@ -109,19 +109,11 @@ impl Generator {
     }
 
     fn producer(&mut self) -> Vec<u8> {
-        if self.random.one_in(30) {
-            Vec::new()
-        } else {
-            self.one_of(&["p", "q"])
-        }
+        if self.random.one_in(30) { Vec::new() } else { self.one_of(&["p", "q"]) }
     }
 
     fn message(&mut self) -> Vec<u8> {
-        if self.random.one_in(30) {
-            Vec::new()
-        } else {
-            self.one_of(&["1", "2", "m", "n"])
-        }
+        if self.random.one_in(30) { Vec::new() } else { self.one_of(&["1", "2", "m", "n"]) }
     }
 
     fn addition(&mut self) -> Args {

@@ -98,11 +98,7 @@ impl Generator {
     }
 
     fn stream_key(&mut self) -> Vec<u8> {
-        if self.random.one_in(5) {
-            self.one_of(FUTURE_STREAMS)
-        } else {
-            self.one_of(STREAMS)
-        }
+        if self.random.one_in(5) { self.one_of(FUTURE_STREAMS) } else { self.one_of(STREAMS) }
     }
 
     /// Returns another stream of the same kind, in cluster mode mostly one of the same slot.

@@ -4,7 +4,7 @@
 
 use super::geo::MAPS;
 use super::sorted_set::ZSETS;
-use super::{Args, Family, Generator, FLOATS};
+use super::{Args, FLOATS, Family, Generator};
 use crate::compare::Mask;
 
 const COMPARED: &[&str] = &["", "v", "123"];

@@ -4,7 +4,7 @@ use super::calls::Call;
 use super::request::Prepared;
 use super::stage::{Figures, Stage, Theatre};
 use super::words::Size;
-use super::{Outcome, MB};
+use super::{MB, Outcome};
 use crate::random::Random;
 
 /// A count that is wrong by a half shows at this limit, and a larger one would only take longer.

@@ -7,13 +7,13 @@ use std::fmt;
 use std::thread;
 
 use super::habits::{Habit, Talk};
-use super::{caught, promised_bytes, Options, Outcome, Report, MB};
+use super::{MB, Options, Outcome, Report, caught, promised_bytes};
 use crate::active_cores::{self, await_active};
 use crate::client::Client;
 use crate::process;
 use crate::program::Program;
 use crate::random::Random;
-use crate::reply::{encode, Value};
+use crate::reply::{Value, encode};
 use crate::server::{Server, Setup};
 
 const LIMITS: [u64; 2] = [128 * MB, 1024 * MB];

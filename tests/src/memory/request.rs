@@ -2,14 +2,14 @@
 //!
 //! Large commands are encoded once. Each client writes its number into its copy, where the name of its own key stands.
 
+use super::Outcome;
 use super::calls::Call;
 use super::stage::Stage;
 use super::words::{Size, Words};
-use super::Outcome;
 use crate::client::Client;
 use crate::replicas::count;
 use crate::reply::Value;
-use crate::values::{args, Args};
+use crate::values::{Args, args};
 
 /// The name of a client's own key. The digits become the client's number.
 pub const OWN: &[u8] = b"own_00000000";

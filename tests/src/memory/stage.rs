@@ -6,11 +6,11 @@ use std::time::Duration;
 use super::skimmer::Skimmer;
 use super::table::{self, Row};
 use super::words::Material;
-use super::{promised_bytes, Outcome, MB};
+use super::{MB, Outcome, promised_bytes};
 use crate::active_cores::{self, await_active};
 use crate::client::Client;
 use crate::program::Program;
-use crate::server::{free_port, Server, Setup};
+use crate::server::{Server, Setup, free_port};
 use crate::{nodes, process, wait};
 
 const MAXMEMORY: u64 = 80 * MB;

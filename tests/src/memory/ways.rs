@@ -16,7 +16,7 @@ use super::calls::Call;
 use super::request::{Prepared, Script, Traffic};
 use super::skimmer::Skimmer;
 use super::stage::Stage;
-use super::{Outcome, MB};
+use super::{MB, Outcome};
 use crate::client::Client;
 use crate::reply::encode;
 use crate::wait;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::calls::{definition, steps, Definition};
-use super::request::{error_in, CURSOR, OWN};
-use super::stage::Stage;
 use super::Outcome;
+use super::calls::{Definition, definition, steps};
+use super::request::{CURSOR, OWN, error_in};
+use super::stage::Stage;
 use crate::random::Random;
-use crate::reply::{encode, Value};
+use crate::reply::{Value, encode};
 use crate::values::Args;
 
 /// How large values are.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::data::{self, ask, has_tag, key, Data, Key, Tag, BULK, NUMBERS, OTHER};
-use super::jobs::{migrate, migrations, Part};
-use super::pace::{LOADING, SAVING};
-use super::stage::{text, Info, Stage};
 use super::PATIENCE;
+use super::data::{self, BULK, Data, Key, NUMBERS, OTHER, Tag, ask, has_tag, key};
+use super::jobs::{Part, migrate, migrations};
+use super::pace::{LOADING, SAVING};
+use super::stage::{Info, Stage, text};
 use crate::{process, wait};
 
 use Flush::{All, Database};
@@ -136,11 +136,7 @@ fn order(stage: &Stage, port: u16, commands: &[Vec<&str>]) -> bool {
 
 /// Returns the port of the node, or of the standalone primary that it follows.
 fn writable(stage: &Stage) -> u16 {
-    if stage.is_cluster {
-        stage.port()
-    } else {
-        stage.entry
-    }
+    if stage.is_cluster { stage.port() } else { stage.entry }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -279,11 +275,7 @@ fn move_atomically(stage: &mut Stage, from: usize) {
     if from != usize::from(stage.part == Part::Imports) && !has_replica {
         let job = wait::until_ok("the slot moves", PATIENCE, || {
             let job = migrations(source).swap_remove(0);
-            if ["success", "failed"].contains(&&*job["state"]) {
-                Ok(job)
-            } else {
-                Err(format!("{job:?}"))
-            }
+            if ["success", "failed"].contains(&&*job["state"]) { Ok(job) } else { Err(format!("{job:?}")) }
         });
         assert_eq!(job["state"], "success", "{job:?}");
     }

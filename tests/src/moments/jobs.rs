@@ -5,10 +5,10 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command;
 
-use super::data::{self, ask, Data, BULK, BYTES, KEYS};
-use super::pace::{HOLD, LOADING, SAVING};
-use super::stage::{program, text, Info, Stage};
 use super::PATIENCE;
+use super::data::{self, BULK, BYTES, Data, KEYS, ask};
+use super::pace::{HOLD, LOADING, SAVING};
+use super::stage::{Info, Stage, program, text};
 use crate::needs::redis_tool;
 use crate::{tools, wait};
 

@@ -5,10 +5,10 @@
 
 use std::time::{Duration, Instant};
 
-use super::data::{ask, KEYS};
+use super::PATIENCE;
+use super::data::{KEYS, ask};
 use super::jobs::State;
 use super::stage::Stage;
-use super::PATIENCE;
 use crate::wait;
 
 /// The directive that holds a snapshot.
@@ -67,29 +67,31 @@ impl Pace {
 /// Lets a job go on until this part of it is done, and holds it there. Returns `false` if it has ended instead.
 pub fn advance(stage: &mut Stage, look: fn(&mut Stage) -> State, point: f64) -> bool {
     let (mut allowed, mut is_held) = (point, true);
-    wait::until_ok("the job goes on", PATIENCE, || loop {
-        let (state, pace) = (look(stage), &mut stage.pace);
-        let before = pace.done;
-        match state {
-            State::Done | State::Failed(_) => return Ok(false),
-            State::Running(done) => pace.done = done,
-            State::Waiting => {}
-        }
-        pace.setbacks += usize::from(pace.done < before - 0.1);
-        if pace.done < point {
-            if pace.done == before && pace.ordered.elapsed() > pace.span.mul_f64(allowed) {
-                allowed += CREEP;
+    wait::until_ok("the job goes on", PATIENCE, || {
+        loop {
+            let (state, pace) = (look(stage), &mut stage.pace);
+            let before = pace.done;
+            match state {
+                State::Done | State::Failed(_) => return Ok(false),
+                State::Running(done) => pace.done = done,
+                State::Waiting => {}
             }
-            pace.allow(allowed);
-            is_held = false;
-            return Err(format!("{state:?}"));
+            pace.setbacks += usize::from(pace.done < before - 0.1);
+            if pace.done < point {
+                if pace.done == before && pace.ordered.elapsed() > pace.span.mul_f64(allowed) {
+                    allowed += CREEP;
+                }
+                pace.allow(allowed);
+                is_held = false;
+                return Err(format!("{state:?}"));
+            }
+            if is_held {
+                // With so much, all keys may be on their way.
+                return Ok(pace.done < 0.97);
+            }
+            pace.set(HOLD);
+            is_held = true;
         }
-        if is_held {
-            // With so much, all keys may be on their way.
-            return Ok(pace.done < 0.97);
-        }
-        pace.set(HOLD);
-        is_held = true;
     })
 }
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::sync::{Mutex, OnceLock};
 
-use super::data::{self, ask, difference, has_tag, key, Data, Key, Tag, BULK, DATABASES, NUMBERS, OTHER};
+use super::data::{self, BULK, DATABASES, Data, Key, NUMBERS, OTHER, Tag, ask, difference, has_tag, key};
 use super::events::Layout;
 use super::jobs::Part;
 use super::pace::Pace;
@@ -15,7 +15,7 @@ use super::{Cell, PATIENCE};
 use crate::disk::Disk;
 use crate::nodes::{add_replica, agree, await_synchronization, join_halves};
 use crate::program::Program;
-use crate::server::{free_port, Server, Setup, TempDir};
+use crate::server::{Server, Setup, TempDir, free_port};
 use crate::wait;
 
 /// The ports of nodes that have ended, oldest first. The whole table starts more nodes than there are ports.
@@ -182,11 +182,7 @@ impl Stage {
 
     /// Returns the tags of the keys that the node has at the job's beginning.
     pub fn own_tags(&self) -> &'static [Tag] {
-        if self.part == Part::Imports {
-            &OTHER
-        } else {
-            &BULK
-        }
+        if self.part == Part::Imports { &OTHER } else { &BULK }
     }
 
     /// Returns whether the job keeps the node from serving clients.
@@ -473,11 +469,7 @@ impl Stage {
                 let found = wait::until_ok("the replica has no keys of other shards", PATIENCE, || {
                     let found = read(port);
                     let has_left = |key| !expected.contains_key(key) && whole.contains_key(key);
-                    if found.keys().any(has_left) {
-                        Err(difference(&found, &expected))
-                    } else {
-                        Ok(found)
-                    }
+                    if found.keys().any(has_left) { Err(difference(&found, &expected)) } else { Ok(found) }
                 });
                 assert!(
                     found == expected,

@@ -78,11 +78,13 @@ fn the_bus_cannot_be_opened_while_users_travel_on_it() {
     let server = node().start();
     let refusal = server.client().call(&["CONFIG", "SET", "cluster-secret", ""]).text();
     assert!(refusal.contains("acl-cluster needs an authenticated cluster bus"), "{refusal}");
-    assert!(server
-        .crash()
-        .with("cluster-secret", "")
-        .refusal()
-        .contains("acl-cluster needs an authenticated cluster bus"));
+    assert!(
+        server
+            .crash()
+            .with("cluster-secret", "")
+            .refusal()
+            .contains("acl-cluster needs an authenticated cluster bus")
+    );
 }
 
 with_peers!(other_servers_keep_their_own_users: valkey);

@@ -103,8 +103,7 @@ fn the_restricted_user_of_the_manual_lists_no_keys_of_others() {
         say(&mut admin, &format!("ACL SETUSER shop reset >pw {rules}")).ok();
         let mut client = client_of(&server, "shop");
         say(&mut client, "SET shop:1 x").ok();
-        let lines =
-            "KEYS *,SCAN 0,RANDOMKEY,CLUSTERSCAN 0,CLUSTER GETKEYSINSLOT 0 9,BIGKEYS GET,HOTKEYS GET,\
+        let lines = "KEYS *,SCAN 0,RANDOMKEY,CLUSTERSCAN 0,CLUSTER GETKEYSINSLOT 0 9,BIGKEYS GET,HOTKEYS GET,\
                      CLIENT TRACKING ON BCAST,SUBSCRIBE __keyevent@0__:set,SLOWLOG GET,MONITOR,GET other,FUNCTION LOAD x";
         for line in lines.split(',') {
             assert!(say(&mut client, line).text().starts_with("NOPERM"), "{line} with {rules}");

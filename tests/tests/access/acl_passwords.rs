@@ -10,7 +10,7 @@ use crate::access::acl_cluster::{join, node};
 use ringslot_tests::nodes::{self, join_halves};
 use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{free_port, refusal, Server, Setup, TempDir};
+use ringslot_tests::server::{Server, Setup, TempDir, free_port, refusal};
 use ringslot_tests::wait;
 
 const PATIENCE: Duration = Duration::from_secs(60);

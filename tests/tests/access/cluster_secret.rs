@@ -5,10 +5,10 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use ringslot_tests::nodes::{self, agree, create, AGREE};
+use ringslot_tests::nodes::{self, AGREE, agree, create};
 use ringslot_tests::program::Program;
 use ringslot_tests::proxy::Proxy;
-use ringslot_tests::scripts::{tell_all, Load};
+use ringslot_tests::scripts::{Load, tell_all};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{process, wait};
 

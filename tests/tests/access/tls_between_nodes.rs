@@ -6,11 +6,11 @@ use std::time::Duration;
 use ringslot_tests::certificates::{Authority, Certificate, Credentials};
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::launcher::Launcher;
-use ringslot_tests::nodes::{self, agree, await_synchronization, line_of, redis_cli_ok, AGREE};
+use ringslot_tests::nodes::{self, AGREE, agree, await_synchronization, line_of, redis_cli_ok};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{differences, follow, info, wait_in_sync};
-use ringslot_tests::scripts::{tell_all, Load};
-use ringslot_tests::server::{free_port, Server, Setup, TempDir};
+use ringslot_tests::scripts::{Load, tell_all};
+use ringslot_tests::server::{Server, Setup, TempDir, free_port};
 use ringslot_tests::{tools, wait, with_peers, with_reference_and_peers};
 
 /// How long the clients may take for an order.

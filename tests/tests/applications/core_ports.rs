@@ -9,7 +9,7 @@ use std::time::Duration;
 use ringslot_tests::client::Client;
 use ringslot_tests::launcher::free_row;
 use ringslot_tests::nodes::{
-    add_replica, await_synchronization, commands_of_cores, create, own_all_slots, redis_cli_ok, slots, AGREE,
+    AGREE, add_replica, await_synchronization, commands_of_cores, create, own_all_slots, redis_cli_ok, slots,
 };
 use ringslot_tests::program::Program;
 use ringslot_tests::proxy::Proxy;

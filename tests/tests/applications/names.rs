@@ -112,9 +112,9 @@ fn each_name_of_the_peers_is_here_or_left_out_for_a_reason() {
     let ours =
         [&[][..], &[("announce-server", "valkey 9.1.0"), zone]].map(|it| names(&Program::subject(), it));
     let theirs = [names(&Program::peer("redis_8"), &[]), names(&Program::peer("valkey"), &[zone])];
-    assert!(theirs.iter().all(|it| ["role", "client.id", "script.bit.bor", "library.log"]
-        .iter()
-        .all(|name| it.contains(*name))));
+    assert!(theirs.iter().all(|it| {
+        ["role", "client.id", "script.bit.bor", "library.log"].iter().all(|name| it.contains(*name))
+    }));
     let missing: Vec<&String> =
         theirs.iter().zip(&ours).flat_map(|(theirs, ours)| theirs.difference(ours)).collect();
     let patterns: Vec<&str> = LEFT_OUT.iter().flat_map(|(names, _why)| names.split_whitespace()).collect();
@@ -188,10 +188,9 @@ fn closed_clients_expiry_and_slow_commands_are_counted() {
         assert!(!say(&mut client, line).is_error(), "{line}");
     }
     assert!(server.client().try_call(&["MGET", "big", "big"]).is_err());
-    assert!(server
-        .client()
-        .try_call(&["SET", "k", &"x".repeat(2 << 20)])
-        .map_or(true, |reply| reply.is_error()));
+    assert!(
+        server.client().try_call(&["SET", "k", &"x".repeat(2 << 20)]).map_or(true, |reply| reply.is_error())
+    );
     let closed = ["client_query_buffer_limit_disconnections", "client_output_buffer_limit_disconnections"];
     await_counts(
         &mut client,

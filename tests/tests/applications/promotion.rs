@@ -1,7 +1,7 @@
 //! Tests `promotion-closes-dotnet-clients`: StackExchange.Redis learns of a new role only when it connects again.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{add_replica, await_synchronization, line_of, my_id, own_all_slots, AGREE};
+use ringslot_tests::nodes::{AGREE, add_replica, await_synchronization, line_of, my_id, own_all_slots};
 use ringslot_tests::replicas::follow;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;

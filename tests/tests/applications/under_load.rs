@@ -8,12 +8,12 @@ mod databases;
 use std::time::Duration;
 
 use ringslot_tests::nodes::{
-    self, add_replica, agree, await_synchronization, create, line_of, redis_cli_ok, AGREE,
+    self, AGREE, add_replica, agree, await_synchronization, create, line_of, redis_cli_ok,
 };
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{differences, wait_in_sync};
-use ringslot_tests::scripts::{tell_all, Load};
+use ringslot_tests::scripts::{Load, tell_all};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{values, wait};
 

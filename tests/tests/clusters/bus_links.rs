@@ -4,11 +4,11 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{self, agree, AGREE};
+use ringslot_tests::nodes::{self, AGREE, agree};
 use ringslot_tests::process;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
-use rustix::process::{getrlimit, prlimit, Pid, Resource, Rlimit};
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
 /// With full headers, these are less than a link may keep while a busy machine does not let it move.
 const BURST: usize = 40_000;

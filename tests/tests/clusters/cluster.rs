@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::needs::redis_tool;
-use ringslot_tests::nodes::{self, agree, create, redis_cli_ok, AGREE};
+use ringslot_tests::nodes::{self, AGREE, agree, create, redis_cli_ok};
 use ringslot_tests::process;
 use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
@@ -212,11 +212,7 @@ fn slots_given_to_a_mixed_cluster_by_hand_are_known_everywhere(peer: &Program) {
         let mut epochs: Vec<u64> = view.values().map(|n| n.config_epoch).collect();
         epochs.sort_unstable();
         epochs.dedup();
-        if epochs.len() == 3 {
-            agree(&servers.each_ref())
-        } else {
-            Err(format!("{view:?}"))
-        }
+        if epochs.len() == 3 { agree(&servers.each_ref()) } else { Err(format!("{view:?}")) }
     });
     check(&servers.each_ref());
 }

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use ringslot_tests::nodes::{
-    add_replica, agree, await_synchronization, join_halves, my_id, own_all_slots, AGREE,
+    AGREE, add_replica, agree, await_synchronization, join_halves, my_id, own_all_slots,
 };
 use ringslot_tests::pair::Pair;
 use ringslot_tests::program::Program;

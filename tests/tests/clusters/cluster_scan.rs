@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ringslot_tests::client::Client;
 use ringslot_tests::launcher::free_row;
 use ringslot_tests::nodes::{
-    add_replica, agree, await_synchronization, join_halves, moved_to, own_all_slots, AGREE,
+    AGREE, add_replica, agree, await_synchronization, join_halves, moved_to, own_all_slots,
 };
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringslot_tests::nodes::{
-    self, add_replica, agree, await_in_sync_set, await_synchronization, create, line_of, redis_cli_ok, AGREE,
+    self, AGREE, add_replica, agree, await_in_sync_set, await_synchronization, create, line_of, redis_cli_ok,
 };
 use ringslot_tests::program::{Kind, Program};
 use ringslot_tests::server::{Server, Setup};
@@ -106,11 +106,7 @@ fn an_empty_primary_leaves_the_data_to(peer: &Program) {
     servers.insert(0, back);
     wait::until_ok("the replica leads", FAILOVER, || {
         let line = line_of(&servers[1], &id)?;
-        if line.is("master") && !line.slots.is_empty() {
-            Ok(())
-        } else {
-            Err(format!("{line:?}"))
-        }
+        if line.is("master") && !line.slots.is_empty() { Ok(()) } else { Err(format!("{line:?}")) }
     });
     assert_eq!(servers[3].client().call(&["DBSIZE"]).integer(), 500);
 }

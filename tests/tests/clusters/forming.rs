@@ -76,9 +76,9 @@ fn meet_and_the_announced_address_take_names() {
     assert_eq!(reply.text(), "ERR Invalid node address specified: nosuch.invalid:7000");
     say(&mut named.client(), &format!("CLUSTER MEET localhost {}", other.port())).ok();
     wait::until_ok("both agree", PATIENCE, || nodes::agree(&[&named, &other]));
-    assert!(say(&mut other.client(), "CLUSTER NODES")
-        .text()
-        .contains(&format!(" localhost:{}@", named.port())));
+    assert!(
+        say(&mut other.client(), "CLUSTER NODES").text().contains(&format!(" localhost:{}@", named.port()))
+    );
 }
 
 #[test]

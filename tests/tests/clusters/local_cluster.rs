@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringslot_tests::client::{Address, Client};
-use ringslot_tests::launcher::{free_row, Launcher};
+use ringslot_tests::launcher::{Launcher, free_row};
 use ringslot_tests::nodes;
 use ringslot_tests::process;
 use ringslot_tests::server::TempDir;

@@ -10,8 +10,8 @@ use ringslot_tests::failovers::balanced::Balancer;
 use ringslot_tests::namespaces::in_own_network;
 use ringslot_tests::nodes::{self, AGREE};
 use ringslot_tests::one_address::Shard;
-use ringslot_tests::reply::{encode, Value};
-use ringslot_tests::server::{free_port, Server, Setup};
+use ringslot_tests::reply::{Value, encode};
+use ringslot_tests::server::{Server, Setup, free_port};
 use ringslot_tests::{process, replicas, wait};
 
 use crate::access::acl::{raw_reply, say};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::access::acl::say;
 use ringslot_tests::nodes::is_primary;
-use ringslot_tests::server::{free_port, Server, Setup};
+use ringslot_tests::server::{Server, Setup, free_port};
 use ringslot_tests::{nodes, process, replicas, wait};
 
 const PATIENCE: Duration = Duration::from_secs(90);

@@ -1,6 +1,6 @@
 //! Tests that a node's reports hold for the next command, and that its bus is neither starved nor outlived by its writes.
 
-use ringslot_tests::nodes::{add_replica, agree, create, is_primary, own_all_slots, AGREE};
+use ringslot_tests::nodes::{AGREE, add_replica, agree, create, is_primary, own_all_slots};
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::reply::encode;
 use ringslot_tests::server::{Server, Setup};

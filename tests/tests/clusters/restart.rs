@@ -1,12 +1,12 @@
 //! Tests nodes that end, alone or together, and are started again at once, as service managers do it.
 
 use ringslot_tests::nodes::{
-    add_replica, agree, await_cluster, await_synchronization, create, own_all_slots, AGREE,
+    AGREE, add_replica, agree, await_cluster, await_synchronization, create, own_all_slots,
 };
 use ringslot_tests::process;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, info, wait_in_sync};
-use ringslot_tests::server::{Server, Setup, STOP_DEADLINE};
+use ringslot_tests::server::{STOP_DEADLINE, Server, Setup};
 use ringslot_tests::wait;
 use std::fs;
 use std::net::{TcpListener, TcpStream};

@@ -24,7 +24,7 @@ use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
 use ringslot_tests::writes::Writes;
 
-use super::mixed_failovers::{fail_over_both_ways, promote, Keeping};
+use super::mixed_failovers::{Keeping, fail_over_both_ways, promote};
 use crate::access::acl::say;
 
 const PATIENCE: Duration = Duration::from_secs(120);

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use crate::access::acl_cluster::join;
-use crate::commands::search::{book, call, read_all, thick_book, total, ADD_VECTOR, CREATE};
+use crate::commands::search::{ADD_VECTOR, CREATE, book, call, read_all, thick_book, total};
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::nodes::{self, add_replica, await_synchronization, join_halves};
 use ringslot_tests::program::Program;

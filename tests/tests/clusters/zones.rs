@@ -1,6 +1,6 @@
 //! Tests that the nodes of a cluster tell clients each other's `availability-zone`.
 
-use ringslot_tests::nodes::{agree, join_halves, AGREE};
+use ringslot_tests::nodes::{AGREE, agree, join_halves};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::info;
 use ringslot_tests::reply::Value;

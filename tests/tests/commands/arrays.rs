@@ -8,7 +8,7 @@ use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{follow, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::Setup;
-use ringslot_tests::values::{args, Args};
+use ringslot_tests::values::{Args, args};
 use ringslot_tests::with_peers;
 
 /// The keys of the generator.

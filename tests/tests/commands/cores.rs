@@ -18,9 +18,9 @@ use std::time::{Duration, Instant};
 use ringslot_tests::client::{Client, ClientError};
 use ringslot_tests::process;
 use ringslot_tests::random::Random;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::{Server, Setup};
-use ringslot_tests::together::{together, Worker};
+use ringslot_tests::together::{Worker, together};
 use ringslot_tests::wait;
 
 /// How many rounds each client does at least, where a round is a command or two.

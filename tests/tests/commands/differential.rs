@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use ringslot_tests::duel;
 use ringslot_tests::generator::{Generator, Group, Step};
-use ringslot_tests::pair::{case_files, check_case_files, check_case_files_relayed, Pair};
+use ringslot_tests::pair::{Pair, case_files, check_case_files, check_case_files_relayed};
 use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;

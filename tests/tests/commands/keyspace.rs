@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use ringslot_tests::client::Client;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::Setup;
 use ringslot_tests::wait;
 
@@ -54,11 +54,7 @@ fn an_expired_key_is_gone_at_once_even_with_the_active_cycle_off() {
     wait::until_ok("every key is gone", Duration::from_secs(10), || {
         let alive =
             (0..200).filter(|i| client.call(&["EXISTS", &format!("k{i}")]) == Value::Integer(1)).count();
-        if alive == 0 {
-            Ok(())
-        } else {
-            Err(format!("{alive} left"))
-        }
+        if alive == 0 { Ok(()) } else { Err(format!("{alive} left")) }
     });
     // A reader sees a value until its time is over, and never after that.
     for _ in 0..50 {

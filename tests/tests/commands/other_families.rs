@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::{count, follow, info, server, wait_in_sync, Stream};
+use ringslot_tests::replicas::{Stream, count, follow, info, server, wait_in_sync};
 use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::tools::run_ok;
 use ringslot_tests::{wait, with_peers};

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use ringslot_tests::active_cores::{self, await_active, force};
 use ringslot_tests::client::Client;
-use ringslot_tests::launcher::{free_row, Launcher};
+use ringslot_tests::launcher::{Launcher, free_row};
 use ringslot_tests::nodes::{
-    add_replica, agree, await_synchronization, commands_of_cores, is_primary, join_halves, own_all_slots,
-    slots, AGREE,
+    AGREE, add_replica, agree, await_synchronization, commands_of_cores, is_primary, join_halves,
+    own_all_slots, slots,
 };
 use ringslot_tests::replicas::{count, follow, info, wait_in_sync};
 use ringslot_tests::reply::Value;

@@ -14,7 +14,7 @@ use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
-use ringslot_tests::values::{args, make, Args};
+use ringslot_tests::values::{Args, args, make};
 use ringslot_tests::wait;
 use ringslot_tests::with_peers;
 use std::ops::Range;

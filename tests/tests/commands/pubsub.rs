@@ -5,7 +5,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{self, add_replica, agree, create, my_id, redis_cli_ok, AGREE};
+use ringslot_tests::nodes::{self, AGREE, add_replica, agree, create, my_id, redis_cli_ok};
 use ringslot_tests::process;
 use ringslot_tests::program::Program;
 use ringslot_tests::proxy::Proxy;
@@ -127,11 +127,7 @@ fn only_messages_that_were_sent_while_a_link_was_cut_are_lost() {
         let alive = |server: &Server| {
             let lines = nodes::nodes(&mut server.client())?;
             let line = lines.get(&my_id(&mut near.client())).ok_or("unknown")?;
-            if line.connected {
-                Ok(())
-            } else {
-                Err("not connected".to_string())
-            }
+            if line.connected { Ok(()) } else { Err("not connected".to_string()) }
         };
         far.iter().try_for_each(alive)
     });

@@ -6,7 +6,7 @@
 
 use ringslot_tests::exceptions;
 use ringslot_tests::generator::{Generator, Group, Step};
-use ringslot_tests::pair::{show_args, Both, Pair};
+use ringslot_tests::pair::{Both, Pair, show_args};
 use ringslot_tests::replicas::info;
 use ringslot_tests::reply::Value;
 use ringslot_tests::script::Script;

@@ -445,10 +445,9 @@ fn scripts_ask_about_the_whole_node() {
         ] {
             assert_eq!(client.call(&["EVAL", field, "0", section, name]).text(), info(client, section, name));
         }
-        assert!(client
-            .call(&["EVAL", field, "0", "commandstats", "cmdstat_set"])
-            .text()
-            .starts_with("calls=3,"));
+        assert!(
+            client.call(&["EVAL", field, "0", "commandstats", "cmdstat_set"]).text().starts_with("calls=3,")
+        );
         assert_eq!(client.call(&["EVAL", "return redis.call('lastsave')", "0"]), client.call(&["LASTSAVE"]));
         assert!(client.call(&["EVAL", "return #redis.call('memory', 'stats')", "0"]).integer() > 0);
 

@@ -142,11 +142,13 @@ fn a_user_needs_every_key_that_an_index_may_have() {
         assert_eq!(call(&mut client, "FT.DROPINDEX books DD").is_error(), !deletes, "{rules}");
         assert_eq!(call(&mut admin, "DBSIZE").integer(), if deletes { 0 } else { 3 });
     }
-    assert!(format!(
-        "{:?}",
-        call(&mut admin, "ACL LOG 1").items()[0].items().iter().map(Value::text).collect::<Vec<_>>()
-    )
-    .contains("book:*"));
+    assert!(
+        format!(
+            "{:?}",
+            call(&mut admin, "ACL LOG 1").items()[0].items().iter().map(Value::text).collect::<Vec<_>>()
+        )
+        .contains("book:*")
+    );
 }
 
 #[test]
@@ -364,8 +366,7 @@ fn info_has_the_places_that_node_redis_4_reads_and_cursors_have_small_ids() {
 
     let info = call(&mut client, "FT.INFO books");
     let names = [8, 20, 30, 38, 40, 42, 44, 46, 48].map(|at| info.items()[at].text()).join(" ");
-    let expected =
-        "num_docs total_inverted_index_blocks records_per_doc_avg hash_indexing_failures indexing \
+    let expected = "num_docs total_inverted_index_blocks records_per_doc_avg hash_indexing_failures indexing \
         percent_indexed gc_stats cursor_stats stopwords_list";
     assert_eq!(names, expected);
     assert_eq!((info.items()[45].items().len(), info.items()[47].items()[7].integer()), (14, 40));

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ringslot_tests::pair::Pair;
 use ringslot_tests::random::Random;
-use ringslot_tests::reply::{encode, quoted, Value};
+use ringslot_tests::reply::{Value, encode, quoted};
 use ringslot_tests::script::Script;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::together;

@@ -8,7 +8,7 @@ use ringslot_tests::client::Client;
 use ringslot_tests::namespaces::in_own_network;
 use ringslot_tests::process;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{free_port, Setup, TempDir};
+use ringslot_tests::server::{Setup, TempDir, free_port};
 
 fn at(ip: &str, port: u16) -> SocketAddr {
     SocketAddr::new(ip.parse().expect("an address"), port)

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::{Server, Setup};
-use rustix::process::{prlimit, Pid, Resource, Rlimit};
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
 const MIB: u64 = 1 << 20;
 

@@ -7,8 +7,8 @@ use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::sum_of_cores;
 use ringslot_tests::one_address::Shard;
-use ringslot_tests::reply::{encode, Value};
-use ringslot_tests::server::{free_port, Setup, TempDir};
+use ringslot_tests::reply::{Value, encode};
+use ringslot_tests::server::{Setup, TempDir, free_port};
 use ringslot_tests::wait;
 
 const PATIENCE: Duration = Duration::from_secs(60);

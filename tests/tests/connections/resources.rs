@@ -14,8 +14,8 @@ use std::time::{Duration, Instant};
 use ringslot_tests::client::{Client, ClientError};
 use ringslot_tests::process;
 use ringslot_tests::program::{Kind, Program};
-use ringslot_tests::reply::{encode, Value};
-use ringslot_tests::server::{free_port, Server, Setup, TempDir, STOP_DEADLINE};
+use ringslot_tests::reply::{Value, encode};
+use ringslot_tests::server::{STOP_DEADLINE, Server, Setup, TempDir, free_port};
 use ringslot_tests::wait;
 
 const MIB: u64 = 1 << 20;
@@ -99,11 +99,7 @@ fn ten_thousand_idle_connections_cost_less_than_four_kib_each() {
         drop((first, rest));
         wait::until_ok("all are gone", Duration::from_secs(30), || {
             let info = client.call(&["INFO", "clients"]).text();
-            if info.contains("connected_clients:1\r") {
-                Ok(())
-            } else {
-                Err(info)
-            }
+            if info.contains("connected_clients:1\r") { Ok(()) } else { Err(info) }
         });
     }
 }
@@ -338,13 +334,10 @@ fn maxclients_refuses_the_next_and_takes_one_when_one_leaves() {
         wait::until_ok("five clients", Duration::from_secs(10), || {
             while clients.len() < 5 {
                 let mut client = server.client();
-                client.try_call(&["PING"]).map_err(|e| e.to_string()).and_then(|r| {
-                    if r.is_error() {
-                        Err(r.text())
-                    } else {
-                        Ok(())
-                    }
-                })?;
+                client
+                    .try_call(&["PING"])
+                    .map_err(|e| e.to_string())
+                    .and_then(|r| if r.is_error() { Err(r.text()) } else { Ok(()) })?;
                 clients.push(client);
             }
             Ok(())

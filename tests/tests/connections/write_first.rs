@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::process;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::{Server, Setup};
 
 const MIB: u64 = 1 << 20;

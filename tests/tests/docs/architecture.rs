@@ -414,10 +414,10 @@ fn what_the_pages_link_to_is_there() {
                 wrong.push(format!("{said}: no such file"));
                 continue;
             }
-            if let Some((_, anchor)) = target.split_once('#') {
-                if !read(&linked).lines().any(|line| anchor_of(line).is_some_and(|found| found == anchor)) {
-                    wrong.push(format!("{said}: the page has no such heading"));
-                }
+            if let Some((_, anchor)) = target.split_once('#')
+                && !read(&linked).lines().any(|line| anchor_of(line).is_some_and(|found| found == anchor))
+            {
+                wrong.push(format!("{said}: the page has no such heading"));
             }
             let text = text.trim_matches('`');
             let (name, item) = text.split_once("::").unwrap_or((text, ""));

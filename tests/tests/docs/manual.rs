@@ -24,8 +24,8 @@ use std::time::Duration;
 use ringslot_tests::reply::Value;
 use ringslot_tests::wait;
 
-use clients::{call, key_name, ClusterClient, Writer, PASSWORD};
-use machine::{Machine, Network, DEADLINE};
+use clients::{ClusterClient, PASSWORD, Writer, call, key_name};
+use machine::{DEADLINE, Machine, Network};
 use pages::Page;
 
 /// How many keys are written before the first change of the cluster.
@@ -170,9 +170,9 @@ fn back_up_and_restore(cluster: &mut Cluster, page: &Page) {
 
     let exported = cluster.machine(1).run(page.block("export"));
     assert!(exported.contains(&format!("{} keys", call(primaries[0], &["DBSIZE"]).integer())), "{exported}");
-    assert!(fs::read(cluster.machine(1).path("source/dump.rdb"))
-        .expect("exported")
-        .starts_with(b"REDIS0011"));
+    assert!(
+        fs::read(cluster.machine(1).path("source/dump.rdb")).expect("exported").starts_with(b"REDIS0011")
+    );
 }
 
 fn remove_machine(cluster: &mut Cluster, page: &Page) {

@@ -3,7 +3,7 @@
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{add_replica, await_synchronization, join_halves, my_id, own_all_slots};
 use ringslot_tests::program::Program;
-use ringslot_tests::replicas::{count, info, stored_keys, wait_in_sync, Stream};
+use ringslot_tests::replicas::{Stream, count, info, stored_keys, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::values::args;

@@ -1,10 +1,10 @@
 //! Tests `ringslot rebalance`, `ringslot drain`, and a cluster that grows by itself.
 
-use ringslot_tests::nodes::{self, add_replica, agree, await_synchronization, join_halves, my_id, AGREE};
+use ringslot_tests::nodes::{self, AGREE, add_replica, agree, await_synchronization, join_halves, my_id};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{info, wait_in_sync};
 use ringslot_tests::reply::Value;
-use ringslot_tests::scripts::{tell_all, Load};
+use ringslot_tests::scripts::{Load, tell_all};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::values::args;
 use ringslot_tests::{tools, wait, with_peers};

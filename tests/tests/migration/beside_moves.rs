@@ -1,7 +1,7 @@
 //! Tests what else happens while slots move atomically: saves, backups, failovers, MIGRATE, caches of clients, and the functions of a new shard.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{self, add_replica, agree, await_synchronization, join_halves, my_id, AGREE};
+use ringslot_tests::nodes::{self, AGREE, add_replica, agree, await_synchronization, join_halves, my_id};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, stored_keys};
 use ringslot_tests::reply::Value;

@@ -2,7 +2,7 @@
 
 use ringslot_tests::client::Client;
 use ringslot_tests::counters::Counters;
-use ringslot_tests::nodes::{agree, create, my_id, redis_cli, redis_cli_ok, AGREE};
+use ringslot_tests::nodes::{AGREE, agree, create, my_id, redis_cli, redis_cli_ok};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::count;
 use ringslot_tests::reply::Value;

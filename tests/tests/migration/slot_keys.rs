@@ -1,7 +1,7 @@
 //! Tests that keys stay with their slot when nodes crash during a move, and that no node keeps stale copies.
 
 use ringslot_tests::client::{Address, Client};
-use ringslot_tests::nodes::{add_replica, agree, await_synchronization, line_of, my_id, redis_cli_ok, AGREE};
+use ringslot_tests::nodes::{AGREE, add_replica, agree, await_synchronization, line_of, my_id, redis_cli_ok};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{info, stored_keys, wait_in_sync};
 use ringslot_tests::reply::Value;

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
-use ringslot_tests::http::{get, login, start, Connection};
+use ringslot_tests::http::{Connection, get, login, start};
 use ringslot_tests::namespaces::in_own_network;
 use ringslot_tests::needs::installed;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{free_port, refusal, Setup, TempDir};
+use ringslot_tests::server::{Setup, TempDir, free_port, refusal};
 use ringslot_tests::{nodes, process, replicas, wait};
 
 const DEADLINE: Duration = Duration::from_secs(60);

@@ -4,7 +4,7 @@ use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::server;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::with_peers;
 
 /// Returns the entries of a reply without what differs between servers: their times and the client's address.

@@ -8,7 +8,7 @@ use ringslot_tests::http::{get, login, start};
 use ringslot_tests::nodes::{join_halves, my_id};
 use ringslot_tests::server::Setup;
 use ringslot_tests::wait;
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
@@ -84,11 +84,7 @@ fn value(port: u16, db: u16, name: &[u8], headers: &[&str]) -> (u16, Value) {
     let id: String = name.iter().map(|byte| format!("{byte:02x}")).collect();
     let response = wait::until_ok("a value", DEADLINE, || {
         let response = get(port, &format!("/api/value?db={db}&key={id}"), headers);
-        if response.status == 503 {
-            Err(response.body)
-        } else {
-            Ok(response)
-        }
+        if response.status == 503 { Err(response.body) } else { Ok(response) }
     });
     assert!(response.body.len() < 1 << 20, "{} bytes", response.body.len());
     (response.status, serde_json::from_str(&response.body).unwrap_or_default())

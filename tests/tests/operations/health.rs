@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::reply::encode;
-use ringslot_tests::server::{free_port, Server, Setup, TempDir};
+use ringslot_tests::server::{Server, Setup, TempDir, free_port};
 use ringslot_tests::{http, nodes, process, replicas, tools, wait};
-use rustix::process::{getrlimit, prlimit, Pid, Resource, Rlimit};
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 

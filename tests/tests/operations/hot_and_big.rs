@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
 
@@ -38,11 +38,7 @@ fn the_hottest_of_many_keys_are_named() {
             assert!(top.iter().all(|key| key["db"].integer() == 2 && key["qps"].integer() > 0));
             let mut names: Vec<String> = top.iter().map(|key| key["key"].text()).collect();
             names.sort();
-            if names == ["hot:0", "hot:1", "hot:2"] {
-                Ok(())
-            } else {
-                Err(format!("{names:?}"))
-            }
+            if names == ["hot:0", "hot:1", "hot:2"] { Ok(()) } else { Err(format!("{names:?}")) }
         });
         client.call(&["FLUSHALL"]).ok();
         assert!(client.call(&["HOTKEYS", "GET"]).items().is_empty());

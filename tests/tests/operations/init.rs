@@ -132,8 +132,10 @@ fn a_write_waits_for_the_disk_and_for_a_second_copy_where_one_can_be_spared() {
 fn without_sync_commit_a_replica_may_take_over_after_a_restart_of_all_nodes() {
     let dir = TempDir::new("init");
     assert_eq!(init("--hosts a,b,c --no-sync-commit", &dir).code, 0);
-    assert!(files(dir.path())[&dir.path().join("new/hosts/a/ringslot.conf")]
-        .contains("\ncluster-replica-validity-factor 0\n"));
+    assert!(
+        files(dir.path())[&dir.path().join("new/hosts/a/ringslot.conf")]
+            .contains("\ncluster-replica-validity-factor 0\n")
+    );
 }
 
 #[test]

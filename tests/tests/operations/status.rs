@@ -5,10 +5,10 @@ use ringslot_tests::nodes::{self, AGREE};
 use ringslot_tests::one_address::Shard;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{self, count};
-use ringslot_tests::server::{free_port, Setup};
+use ringslot_tests::server::{Setup, free_port};
 use ringslot_tests::tools::{self, Answer};
 use ringslot_tests::{process, wait, with_peers};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 
 use crate::access::acl::say;
 

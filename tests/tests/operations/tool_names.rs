@@ -9,7 +9,7 @@ use ringslot_tests::certificates::Authority;
 use ringslot_tests::mirror::DEADLINE;
 use ringslot_tests::namespaces::with_own_name_server;
 use ringslot_tests::program::Program;
-use ringslot_tests::server::{free_port, Server, Setup, TempDir};
+use ringslot_tests::server::{Server, Setup, TempDir, free_port};
 use ringslot_tests::{needs, nodes, wait};
 
 /// Returns a node that also has a TLS port, with a certificate for this name alone.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::access::acl::say;
 use ringslot_tests::replicas::count;
-use ringslot_tests::server::{free_port, refusal, Server, Setup, TempDir};
+use ringslot_tests::server::{Server, Setup, TempDir, free_port, refusal};
 use ringslot_tests::wait;
 
 fn get(server: &Server, name: &str) -> String {
@@ -44,13 +44,15 @@ fn maxmemory_may_be_a_part_of_the_usable_memory() {
     assert_eq!((get(&server, "maxmemory"), figure("maxmemory")), ((usable / 4).to_string(), usable / 4));
     say(&mut server.client(), "CONFIG SET maxmemory 50%").ok();
     assert_eq!(figure("maxmemory"), usable / 2);
-    assert!(say(&mut server.client(), "CONFIG SET maxmemory 101%")
-        .text()
-        .ends_with("between 1 and 100 inclusive"));
+    assert!(
+        say(&mut server.client(), "CONFIG SET maxmemory 101%")
+            .text()
+            .ends_with("between 1 and 100 inclusive")
+    );
     say(&mut server.client(), "CONFIG REWRITE").ok();
-    assert!(fs::read_to_string(server.dir().join("server.conf"))
-        .expect("its file")
-        .contains("maxmemory 50%"));
+    assert!(
+        fs::read_to_string(server.dir().join("server.conf")).expect("its file").contains("maxmemory 50%")
+    );
 }
 
 #[test]

@@ -11,7 +11,7 @@ use ringslot_tests::certificates::Authority;
 use ringslot_tests::namespaces::{in_own_network, unshare};
 use ringslot_tests::needs::{installed, path_with_redis_tools};
 use ringslot_tests::program::Program;
-use ringslot_tests::s3::{rclone_folder, S3};
+use ringslot_tests::s3::{S3, rclone_folder};
 use ringslot_tests::scripts::python;
 use ringslot_tests::server::TempDir;
 

@@ -1,10 +1,10 @@
 //! Tests which engine a node takes where io_uring cannot be used, and how it says so. What a node does with epoll is tested
 //! by all suites, with `make test ENGINE=epoll`.
 
-use ringslot_tests::containers::{refusing_io_uring, suites_use_epoll, Refusal};
+use ringslot_tests::containers::{Refusal, refusing_io_uring, suites_use_epoll};
 use ringslot_tests::launcher::Launcher;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{free_port, refusal, Server, Setup, TempDir};
+use ringslot_tests::server::{Server, Setup, TempDir, free_port, refusal};
 use ringslot_tests::{client::Client, nodes, process, tools};
 
 const FALLBACK: &str = "Using epoll, because io_uring cannot be used.";

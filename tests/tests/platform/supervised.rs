@@ -10,9 +10,9 @@ use std::time::Duration;
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::process;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{free_port, Setup, TempDir};
+use ringslot_tests::server::{Setup, TempDir, free_port};
 use ringslot_tests::wait;
-use rustix::process::{kill_process, Pid, Signal};
+use rustix::process::{Pid, Signal, kill_process};
 
 const DEADLINE: Duration = Duration::from_secs(20);
 

@@ -70,8 +70,10 @@ fn an_operator_gets_the_keys_back() {
         let set = &sets(former.dir())[0];
         let name = set.file_name().expect("it has one").to_string_lossy();
         former.await_log(&format!("{name} for 604800 seconds"));
-        assert!(info(&mut former.client(), "persistence", "aside_set0")
-            .starts_with(&format!("name={name},bytes=")));
+        assert!(
+            info(&mut former.client(), "persistence", "aside_set0")
+                .starts_with(&format!("name={name},bytes="))
+        );
         assert_eq!(set.join("appendonlydir").exists(), directives.contains(&AOF));
 
         let (rescue, place) = open(set);

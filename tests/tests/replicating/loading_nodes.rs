@@ -1,13 +1,13 @@
 //! Tests that no step of an operator gives up the data that a node is loading, and that a node becomes a member only with its AOF.
 
 use std::net::TcpListener;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::sync_commit::{await_info, await_members, served, setup, shard, NEVER};
+use super::sync_commit::{NEVER, await_info, await_members, served, setup, shard};
 use crate::access::acl::say;
 use ringslot_tests::nodes::{
-    add_replica, agree, await_synchronization, create, is_primary, line_of, my_id, own_all_slots, AGREE,
+    AGREE, add_replica, agree, await_synchronization, create, is_primary, line_of, my_id, own_all_slots,
 };
 use ringslot_tests::server::{Server, Setup, Stopped};
 use ringslot_tests::{tools, wait};

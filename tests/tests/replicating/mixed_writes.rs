@@ -15,7 +15,7 @@ use ringslot_tests::generator::{Family, Generator, Group, Step};
 use ringslot_tests::pair::show_args;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, follow, info, is_forgotten, server, wait_in_sync};
-use ringslot_tests::reply::{quoted, Value};
+use ringslot_tests::reply::{Value, quoted};
 use ringslot_tests::server::Server;
 use ringslot_tests::values::Args;
 use ringslot_tests::{wait, with_peers};

@@ -13,9 +13,9 @@ mod contents;
 mod readers;
 mod samples;
 
-use commands::table::Flags;
 use commands::Table;
-use contents::{assert_same, contents, libraries, DATABASES};
+use commands::table::Flags;
+use contents::{DATABASES, assert_same, contents, libraries};
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{add_replica, join_halves, my_id, own_all_slots};
 use ringslot_tests::program::{Kind, Program};
@@ -88,7 +88,7 @@ impl Ends<'_> {
     }
 
     /// Returns the samples of each job, with the hash tag of their keys.
-    fn jobs(&self) -> impl Iterator<Item = (Vec<Sample>, &'static str)> {
+    fn jobs(&self) -> impl Iterator<Item = (Vec<Sample>, &'static str)> + use<> {
         let fits = |sample: &Sample| {
             let is_left_out = sample.is(if self.is_cluster { "standalone" } else { "cluster" })
                 || sample.is("ours") && !self.are_ours()

@@ -4,7 +4,7 @@ use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{add_replica, await_synchronization, my_id, own_all_slots};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, follow, info, server, wait_in_sync};
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::{Server, Setup, Stopped};
 use ringslot_tests::values::args;
 use ringslot_tests::{tools, wait, with_peers};

@@ -18,7 +18,7 @@ use ringslot_tests::program::{Kind, Program};
 use ringslot_tests::proxy::Proxy;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{
-    count, differences, follow, info, is_forgotten, server, wait_in_sync, Difference, Stream,
+    Difference, Stream, count, differences, follow, info, is_forgotten, server, wait_in_sync,
 };
 use ringslot_tests::reply::quoted;
 use ringslot_tests::server::Server;

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use ringslot_tests::client::{Client, ClientError};
 use ringslot_tests::nodes::{
-    add_replica, agree, await_synchronization, create, moved_to, own_all_slots, AGREE,
+    AGREE, add_replica, agree, await_synchronization, create, moved_to, own_all_slots,
 };
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::count;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::{wait, with_peers};
 

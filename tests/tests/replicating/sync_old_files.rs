@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::replicating::aside;
-use crate::replicating::sync_commit::{await_info, await_members, served, setup, shard, NEVER};
+use crate::replicating::sync_commit::{NEVER, await_info, await_members, served, setup, shard};
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::replicas::count;
 use ringslot_tests::server::{Server, Setup, Stopped, TempDir};

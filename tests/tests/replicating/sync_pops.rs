@@ -13,7 +13,7 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::{preload, wait};
 
-use super::sync_commit::{await_info, await_members, served, setup, shard, NEVER};
+use super::sync_commit::{NEVER, await_info, await_members, served, setup, shard};
 
 /// The first data, the pops of a client that leaves, what another client writes meanwhile, a read, and its reply in the end.
 /// `#` stands for a hash tag.

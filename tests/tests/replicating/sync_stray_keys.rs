@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use crate::replicating::sync_commit::{await_info, served, setup, NEVER};
-use ringslot_tests::nodes::{join_halves, my_id, AGREE};
+use crate::replicating::sync_commit::{NEVER, await_info, served, setup};
+use ringslot_tests::nodes::{AGREE, join_halves, my_id};
 use ringslot_tests::replicas::stored_keys;
 use ringslot_tests::server::Server;
 use ringslot_tests::wait;

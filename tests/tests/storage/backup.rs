@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use ringslot_tests::client::Client;
 use ringslot_tests::counters::Counters;
 use ringslot_tests::nodes::{
-    add_replica, agree, await_in_sync_set, create, info, my_id, redis_cli_ok, slots, AGREE,
+    AGREE, add_replica, agree, await_in_sync_set, create, info, my_id, redis_cli_ok, slots,
 };
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;

@@ -2,7 +2,7 @@
 
 use ringslot_tests::disk::Disk;
 use ringslot_tests::namespaces::with_own_mounts;
-use ringslot_tests::nodes::{self, is_primary, AGREE};
+use ringslot_tests::nodes::{self, AGREE, is_primary};
 use ringslot_tests::replicas::info;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup};

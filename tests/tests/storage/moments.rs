@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ringslot_tests::moments::{run, table, Cell, EVENTS, JOBS};
+use ringslot_tests::moments::{Cell, EVENTS, JOBS, run, table};
 use ringslot_tests::namespaces::with_own_mounts;
 
 /// Cells in which a flush or an eviction would tear a file or keep a job from ending, and one in which a node would lose its files.

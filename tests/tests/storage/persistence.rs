@@ -9,7 +9,7 @@ use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{count, differences, follow, info, wait_in_sync};
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{free_port, refusal, Server, Setup, Stopped, TempDir};
+use ringslot_tests::server::{Server, Setup, Stopped, TempDir, free_port, refusal};
 use ringslot_tests::tools::run_ok;
 use ringslot_tests::values::{args, make};
 use ringslot_tests::wait;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use ringslot_tests::nodes::own_all_slots;
 use ringslot_tests::server::{Server, Setup, TempDir};
-use ringslot_tests::tools::{run, run_ok, Answer};
+use ringslot_tests::tools::{Answer, run, run_ok};
 
 use super::restore::{address, back_up, call, ours, restore, text};
 

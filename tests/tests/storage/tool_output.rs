@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::thread;
 
 use ringslot_tests::server::TempDir;
-use ringslot_tests::tools::{run, Answer};
+use ringslot_tests::tools::{Answer, run};
 
 use super::restore::{address, back_up, ours, restore, text};
 

@@ -1,12 +1,12 @@
 //! What does `appendfsync always` cost three nodes with sync commit, as `ringslot init` sets them up?
 
-use crate::clients::open_loop::{closed_loop, CLIENTS};
+use crate::clients::open_loop::{CLIENTS, closed_loop};
 use crate::measurements::persistence::fsyncs::Writes;
 use crate::options::{decimal, positive};
 use crate::rounds::medians;
 use crate::servers::{setup, wait_for, with_aof};
 use crate::table::{head, thousands};
-use crate::{programs, Outcome};
+use crate::{Outcome, programs};
 use ringslot_tests::nodes::{add_replica, own_all_slots};
 use ringslot_tests::program::Program;
 use std::path::PathBuf;

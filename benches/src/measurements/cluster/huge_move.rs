@@ -8,7 +8,7 @@ use crate::clients::prober::{Prober, Waits};
 use crate::options::positive;
 use crate::servers::{connect, send_all, setup};
 use crate::table::cells;
-use crate::{demand, programs, Outcome};
+use crate::{Outcome, demand, programs};
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{create, my_id, redis_cli_ok, slots};
 use ringslot_tests::server::Server;

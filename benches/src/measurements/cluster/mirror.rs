@@ -6,10 +6,10 @@
 
 use crate::machine::cpu_seconds;
 use crate::options::{one_of, positive};
-use crate::servers::{ask, connect, send_all, set, setup, PATIENCE};
+use crate::servers::{PATIENCE, ask, connect, send_all, set, setup};
 use crate::table::{figure, head, thousands};
-use crate::{demand, machine, programs, Outcome};
-use ringslot_tests::mirror::{url, Mirror};
+use crate::{Outcome, demand, machine, programs};
+use ringslot_tests::mirror::{Mirror, url};
 use ringslot_tests::process::{peak_resident_bytes, reset_peak_resident_bytes};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::count;

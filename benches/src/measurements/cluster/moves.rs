@@ -1,18 +1,18 @@
 //! How long does an atomic slot migration take, between two Ringslot nodes and between two of Valkey?
 
+use crate::Outcome;
 use crate::machine::cpu_seconds;
 use crate::options::positive;
 use crate::programs::{Choice, Side};
 use crate::rounds::medians;
-use crate::servers::{ask, connect, setup, wait_for, PATIENCE};
+use crate::servers::{PATIENCE, ask, connect, setup, wait_for};
 use crate::table::{cells, head, ms, thousands};
-use crate::Outcome;
 use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{my_id, own_all_slots};
 use ringslot_tests::server::Server;
 use ringslot_tests::wait;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
 

@@ -6,9 +6,9 @@
 
 use crate::options::positive;
 use crate::servers::setup;
-use crate::{programs, Outcome};
+use crate::{Outcome, programs};
 use ringslot_tests::counters::Counters;
-use ringslot_tests::nodes::{agree, create, my_id, redis_cli_ok, AGREE};
+use ringslot_tests::nodes::{AGREE, agree, create, my_id, redis_cli_ok};
 use ringslot_tests::server::Server;
 use ringslot_tests::wait;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};

@@ -1,12 +1,12 @@
 //! What does sync commit cost, beside no guarantee, and beside WAIT on other servers?
 
-use crate::clients::open_loop::{closed_loop, Requests};
+use crate::clients::open_loop::{Requests, closed_loop};
 use crate::options::{decimal, one_of, positive};
 use crate::programs::{Choice, Side};
 use crate::rounds::medians;
 use crate::servers::{setup, wait_for, with_aof};
 use crate::table::{cells, head, thousands};
-use crate::{demand, Outcome};
+use crate::{Outcome, demand};
 use ringslot_tests::nodes::{add_replica, await_synchronization, own_all_slots};
 use ringslot_tests::reply::encode;
 use std::time::Duration;

@@ -1,14 +1,14 @@
 //! Which thread would limit the writes of a node on a large machine?
 
-use crate::clients::open_loop::{closed_loop, CLIENTS};
+use crate::clients::open_loop::{CLIENTS, closed_loop};
 use crate::clients::shapes::Shape;
 use crate::options::{decimal, positive};
 use crate::programs::ringslot_at;
 use crate::rounds::in_turns;
 use crate::servers::{self, replica, with_aof};
 use crate::table::{cells, figure, head};
-use crate::threads::{usage_of, Usage};
-use crate::{demand, Outcome};
+use crate::threads::{Usage, usage_of};
+use crate::{Outcome, demand};
 use std::path::PathBuf;
 
 /// CPU time of the busiest thread for a SET, with all cores active

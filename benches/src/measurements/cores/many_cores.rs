@@ -1,14 +1,14 @@
 //! What does a node with many cores cost, beside the same node with one?
 
-use crate::clients::open_loop::{closed_loop, one_at_a_time, CLIENTS};
-use crate::clients::shapes::{fill, Shape};
-use crate::options::{bound, one_of, positive, within, Bound};
-use crate::programs::{setting, with_cores, Choice, WithCores};
+use crate::Outcome;
+use crate::clients::open_loop::{CLIENTS, closed_loop, one_at_a_time};
+use crate::clients::shapes::{Shape, fill};
+use crate::options::{Bound, bound, one_of, positive, within};
+use crate::programs::{Choice, WithCores, setting, with_cores};
 use crate::rounds::medians;
 use crate::servers::{ask, replica, wait_for};
 use crate::table::{cells, figure, head};
 use crate::threads::usage_of;
-use crate::Outcome;
 use ringslot_tests::process::{freeze, resident_bytes, thaw};
 use ringslot_tests::server::Server;
 

@@ -1,14 +1,14 @@
 //! How much throughput do the cores of a parked node add when heavy commands come?
 
 use crate::clients::open_loop::capacity;
-use crate::clients::shapes::{fill, Shape};
+use crate::clients::shapes::{Shape, fill};
 use crate::options::{decimal, positive};
-use crate::programs::{setting, with_cores, Choice};
+use crate::programs::{Choice, setting, with_cores};
 use crate::rounds::medians;
 use crate::servers::wait_for;
 use crate::table::{head, thousands};
 use crate::threads::usage_of;
-use crate::{demand, Outcome};
+use crate::{Outcome, demand};
 use ringslot_tests::program::Kind;
 use std::time::Duration;
 

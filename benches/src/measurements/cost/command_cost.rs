@@ -4,8 +4,8 @@
 //! on collections of `--elements` elements. The program prints nanoseconds of CPU time for each command. Run it
 //! under callgrind or perf to find out where the time goes. `compare` measures the figures that count.
 
-use crate::alone::{self, processor_time, CLIENT, START_US};
 use crate::Outcome;
+use crate::alone::{self, CLIENT, START_US, processor_time};
 use node::{Core, Now, Random};
 use ringslot_tests::reply::encode;
 use std::collections::HashSet;

@@ -1,13 +1,13 @@
 //! How much CPU time does an operation take on one core, beside the other servers, over many kinds of load?
 
-use crate::clients::loads::{by_name, Load, LOADS};
+use crate::clients::loads::{LOADS, Load, by_name};
 use crate::clients::redis_benchmark::Target;
 use crate::machine::Placement;
 use crate::options::{decimal, one_of, positive};
-use crate::programs::{setting, Choice, Side};
+use crate::programs::{Choice, Side, setting};
 use crate::rounds::{geometric_mean, medians};
 use crate::table::{cells, figure, head, thousands};
-use crate::{demand, servers, Outcome};
+use crate::{Outcome, demand, servers};
 use ringslot_tests::nodes::own_all_slots;
 use ringslot_tests::program::Kind;
 use ringslot_tests::server::Setup;

@@ -3,11 +3,11 @@
 use crate::options::positive;
 use crate::rounds::median;
 use crate::servers::{cpu_us_of, setup};
-use crate::{demand, programs, Outcome};
+use crate::{Outcome, demand, programs};
 use ringslot_tests::launcher::free_row;
 use ringslot_tests::nodes::{commands_of_cores, own_all_slots};
 use ringslot_tests::program::Program;
-use ringslot_tests::scripts::{tell_all, Load};
+use ringslot_tests::scripts::{Load, tell_all};
 use ringslot_tests::server::Server;
 use std::time::Duration;
 
@@ -76,7 +76,9 @@ pub fn run(options: Options) -> Outcome {
     let Options { cores, rounds, seconds } = options;
     let (program, time) = (programs::ringslot()?, Duration::from_secs(seconds as u64));
     let mut nodes = [start(&program, 1), start(&program, cores)];
-    println!("| client | 1 core, us | {cores} cores, us | ratio | commands that cross cores |\n|---|---:|---:|---:|---:|");
+    println!(
+        "| client | 1 core, us | {cores} cores, us | ratio | commands that cross cores |\n|---|---:|---:|---:|---:|"
+    );
     let mut is_within_bounds = true;
     for client in 0..2 {
         let round = |_| nodes.each_mut().map(|(server, loads)| measure(server, &mut loads[client], time));

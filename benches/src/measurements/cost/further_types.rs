@@ -1,12 +1,12 @@
 //! What do JSON documents and sketches cost, beside the strings and sets that applications would use in their place?
 
+use crate::Outcome;
 use crate::memory::settled;
 use crate::options::positive;
-use crate::programs::{setting, Choice, Side};
+use crate::programs::{Choice, Side, setting};
 use crate::rounds::median;
 use crate::servers::{connect, cpu_us_of, send_all, setup};
 use crate::table::{cells, figure, head, thousands};
-use crate::Outcome;
 use ringslot_tests::server::Server;
 
 /// CPU time and memory of JSON documents and sketches
@@ -61,11 +61,7 @@ fn documents() -> [(&'static str, String); 3] {
 /// Returns the commands of a line, with numbers in the place of `#` and the text in that of `TEXT`.
 fn commands(line: &str, text: &str, numbers: impl Iterator<Item = usize>) -> Vec<Vec<String>> {
     let word = |word: &str, number: usize| {
-        if word == "TEXT" {
-            text.to_owned()
-        } else {
-            word.replace('#', &number.to_string())
-        }
+        if word == "TEXT" { text.to_owned() } else { word.replace('#', &number.to_string()) }
     };
     numbers.map(|number| line.split(' ').map(|one| word(one, number)).collect()).collect()
 }

@@ -4,7 +4,7 @@ use crate::options::{decimal, positive};
 use crate::programs::chosen;
 use crate::servers::{connect, cpu_us_of, send_all, setup, wait_for};
 use crate::table::{figure, head, thousands};
-use crate::{demand, Outcome};
+use crate::{Outcome, demand};
 use ringslot_tests::client::Client;
 use ringslot_tests::process::raise_open_files;
 use ringslot_tests::server::Server;

@@ -1,11 +1,11 @@
 //! What does a job of a queue cost, whose scripts work on large values and on keys that they do not name?
 
+use crate::Outcome;
 use crate::options::positive;
-use crate::programs::{setting, with_cores, Choice};
+use crate::programs::{Choice, setting, with_cores};
 use crate::rounds::medians;
 use crate::servers::{connect, cpu_us_of, send_all};
 use crate::table::{cells, figure, head};
-use crate::Outcome;
 use ringslot_tests::scripts::ioredis;
 use ringslot_tests::server::Server;
 

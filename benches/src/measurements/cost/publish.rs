@@ -4,7 +4,7 @@ use crate::options::positive;
 use crate::rounds::median;
 use crate::servers::{cpu_us_of, setup};
 use crate::table::cells;
-use crate::{programs, Outcome};
+use crate::{Outcome, programs};
 use ringslot_tests::client::Client;
 use ringslot_tests::process;
 use ringslot_tests::program::Program;
@@ -81,7 +81,9 @@ pub fn run(options: Options) -> Outcome {
     };
     let servers = [start(&theirs, 1), start(&ours, 1), start(&ours, 2)];
     println!("{ours} beside {theirs}: {} subscribers, messages of {TEXT} bytes\n", options.subscribers);
-    println!("| publishers | Redis, us | 1 core, us | ratio | 2 cores, us | ratio |\n|---:|---:|---:|---:|---:|---:|");
+    println!(
+        "| publishers | Redis, us | 1 core, us | ratio | 2 cores, us | ratio |\n|---:|---:|---:|---:|---:|---:|"
+    );
     for publishers in PUBLISHERS {
         let round = |_| servers.each_ref().map(|server| measure(server, publishers, &options));
         let rounds: Vec<[f64; 3]> = (0..options.rounds).map(round).collect();

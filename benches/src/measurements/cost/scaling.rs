@@ -1,14 +1,14 @@
 //! How do throughput, CPU time and the latency of one client change with the number of Ringslot's cores?
 
-use crate::clients::loads::{by_name, named, Load};
+use crate::Outcome;
+use crate::clients::loads::{Load, by_name, named};
 use crate::clients::redis_benchmark::{Generator, Target};
-use crate::machine::{cpu_seconds, physical_processors, Placement};
+use crate::machine::{Placement, cpu_seconds, physical_processors};
 use crate::options::{decimal, positive};
-use crate::programs::{ringslot_at, setting, Side};
+use crate::programs::{Side, ringslot_at, setting};
 use crate::rounds::medians;
 use crate::servers::setup;
 use crate::table::{cells, figure, head, thousands};
-use crate::Outcome;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::info;
 use ringslot_tests::server::Setup;
@@ -157,7 +157,9 @@ fn throughput_table(program: &Program, plans: &[Plan], options: &Options) {
         println!("\nWhere a generator was the limit, the server can do more than the row shows.");
     }
     if limits.contains(&"neither") {
-        println!("\nWhere neither was the limit, each side waited for the other, or for one busy thread, a disk, a CPU quota or other programs.");
+        println!(
+            "\nWhere neither was the limit, each side waited for the other, or for one busy thread, a disk, a CPU quota or other programs."
+        );
     }
 }
 

@@ -4,7 +4,7 @@ use crate::clients::python;
 use crate::options::positive;
 use crate::servers::setup;
 use crate::table::{cells, figure, head, thousands};
-use crate::{machine, programs, Outcome};
+use crate::{Outcome, machine, programs};
 
 /// CPU time and memory of writes with and without an index, and CPU time of queries
 ///

@@ -1,13 +1,13 @@
 //! What does a request cost at an ordinary rate, on a node with several cores, an AOF and a replica?
 
+use crate::Outcome;
 use crate::clients::mixed::Mixed;
 use crate::clients::open_loop::{end_sleeps_on_time, percentile, waits_at_random};
 use crate::options::{decimal, positive};
-use crate::programs::{setting, with_cores, Choice, WithCores};
+use crate::programs::{Choice, WithCores, setting, with_cores};
 use crate::rounds::medians;
 use crate::servers::{cpu_us_of, replica, with_aof};
 use crate::table::{cells, figure, head, thousands};
-use crate::Outcome;
 use ringslot_tests::server::Server;
 use std::time::Duration;
 

@@ -3,14 +3,14 @@
 use super::compare::Single;
 use crate::clients::loads::Load;
 use crate::clients::open_loop::percentile;
-use crate::clients::redis_benchmark::{Target, TIMEOUT};
+use crate::clients::redis_benchmark::{TIMEOUT, Target};
 use crate::machine::Placement;
-use crate::options::{bound, positive, within, Bound};
-use crate::programs::{setting, Choice, Side};
+use crate::options::{Bound, bound, positive, within};
+use crate::programs::{Choice, Side, setting};
 use crate::rounds::{in_turns, median};
 use crate::servers::{ask, connect, cpu_us_of, send_all};
 use crate::table::{cells, head, ms, thousands};
-use crate::{demand, Outcome};
+use crate::{Outcome, demand};
 use ringslot_tests::reply::encode;
 use ringslot_tests::server::Server;
 use ringslot_tests::values::args;

@@ -1,12 +1,12 @@
 //! What do inserts and queries of vectors cost at the same recall, beside the vector sets of Redis 8?
 
+use crate::Outcome;
 use crate::clients::python;
 use crate::options::{decimal, one_of, positive};
-use crate::programs::{setting, Choice, Side};
+use crate::programs::{Choice, Side, setting};
 use crate::rounds::medians;
 use crate::servers::setup;
 use crate::table::{cells, figure, head, thousands};
-use crate::Outcome;
 use std::path::Path;
 
 /// Recall, CPU time and memory of vector sets and of an HNSW index, beside the vector sets of Redis 8

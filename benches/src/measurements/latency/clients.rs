@@ -1,21 +1,20 @@
 //! What do clients get from a server with its default settings: how many requests a second, and at which latency?
 
-use crate::clients::loads::{by_name, Load};
+use crate::Outcome;
+use crate::clients::loads::{Load, by_name};
 use crate::clients::mixed::Mixed;
 use crate::clients::open_loop::in_rotation;
 use crate::clients::redis_benchmark::{Figures, Target};
 use crate::machine::Placement;
 use crate::measurements::cost::compare::Transport;
 use crate::options::{decimal, positive};
-use crate::programs::{setting, Choice, Side};
+use crate::programs::{Choice, Side, setting};
 use crate::rounds::{geometric_mean, in_turns, median};
 use crate::servers::cpu_us_of;
 use crate::table::{cells, figure, head, thousands};
-use crate::Outcome;
 use std::time::Duration;
 
-const LOADS: &str =
-    "get-one-client,get-p1,set-p1,get-20k,set-20k,eval-limiter-p1,set-everysec-p1,set-always-p1,\
+const LOADS: &str = "get-one-client,get-p1,set-p1,get-20k,set-20k,eval-limiter-p1,set-everysec-p1,set-always-p1,\
     set-replica-p1,get-p16,set-p16";
 /// The length of a round of the cheap generator at a scale of 1.
 const CHEAP_ROUND: Duration = Duration::from_secs(2);

@@ -1,14 +1,14 @@
 //! How long do clients wait when GET and SET come at a fixed rate (`open_loop.rs`)?
 
+use crate::Outcome;
 use crate::clients::mixed::Mixed;
 use crate::clients::open_loop::{capacity, end_sleeps_on_time, is_past, percentile, waits};
-use crate::machine::{pinned, Placement};
+use crate::machine::{Placement, pinned};
 use crate::options::{decimal, positive};
-use crate::programs::{ringslot_at, setting, Choice, Side};
+use crate::programs::{Choice, Side, ringslot_at, setting};
 use crate::rounds::medians;
 use crate::servers::{cpu_us_of, setup};
 use crate::table::{cells, figure, head, thousands};
-use crate::Outcome;
 use ringslot_tests::server::Server;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -4,10 +4,10 @@
 //!     idle | build | end | its memory goes | idle ..        beside it: PING and GET, one after the other
 //! ```
 
-use crate::clients::huge::{adding, ending, Values, KEY};
+use crate::clients::huge::{KEY, Values, adding, ending};
 use crate::clients::prober::{Prober, Waits};
-use crate::servers::{connect, setup, PATIENCE};
-use crate::{demand, programs, Outcome};
+use crate::servers::{PATIENCE, connect, setup};
+use crate::{Outcome, demand, programs};
 use ringslot_tests::client::Client;
 use ringslot_tests::replicas::count;
 use ringslot_tests::wait;

@@ -2,11 +2,11 @@
 //!
 //! The program measures CPU time on a core without a network (`alone.rs`). `stalls` measures the same from outside.
 
+use crate::Outcome;
 use crate::alone::{Alone, Turns};
-use crate::clients::huge::{adding, ending, Values, KEY};
+use crate::clients::huge::{KEY, Values, adding, ending};
 use crate::options::positive;
 use crate::table::ms;
-use crate::Outcome;
 use ringslot_tests::reply::encode;
 
 const PIPELINE: usize = 10_000;

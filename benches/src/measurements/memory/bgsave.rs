@@ -1,14 +1,14 @@
 //! How much memory does a snapshot take while a client writes? `saves` measures the latency meanwhile.
 
+use crate::Outcome;
 use crate::machine::Placement;
 use crate::measurements::cost::compare::Single;
 use crate::memory::{proportional, settled};
 use crate::options::positive;
-use crate::programs::{setting, Choice, Side};
+use crate::programs::{Choice, Side, setting};
 use crate::rounds::{in_turns, median, spread};
 use crate::servers::{connect, send_all, set};
 use crate::table::{head, thousands};
-use crate::Outcome;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{count, info};
 use std::time::{Duration, Instant};

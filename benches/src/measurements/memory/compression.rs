@@ -1,16 +1,16 @@
 //! What does compression cost in throughput, tail latency and CPU time?
 
-use crate::clients::cache::{is_miss, Cache, Connection, CONTENTS, SKEW};
-use crate::clients::open_loop::{percentile, CLIENTS};
+use crate::Outcome;
+use crate::clients::cache::{CONTENTS, Cache, Connection, SKEW, is_miss};
+use crate::clients::open_loop::{CLIENTS, percentile};
 use crate::footprint::Loaded;
-use crate::machine::{pinned, Placement};
+use crate::machine::{Placement, pinned};
 use crate::memory::anonymous;
 use crate::options::{decimal, one_of, positive};
 use crate::programs::WithCompression;
 use crate::rounds::{in_turns, median};
 use crate::servers::cpu_us_of;
 use crate::table::{cells, figure, head, thousands};
-use crate::Outcome;
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::random::Random;
 use ringslot_tests::server::Server;

@@ -1,12 +1,12 @@
 //! How many misses does compression save a cache whose memory is full?
 
-use crate::clients::cache::{is_miss, Cache, Connection, CONTENTS, SKEW};
+use crate::Outcome;
+use crate::clients::cache::{CONTENTS, Cache, Connection, SKEW, is_miss};
 use crate::memory::anonymous;
 use crate::options::{decimal, one_of, positive};
 use crate::programs::WithCompression;
 use crate::servers::ask;
 use crate::table::{cells, figure, head, thousands};
-use crate::Outcome;
 use ringslot_tests::random::Random;
 use ringslot_tests::server::Server;
 use std::time::{Duration, Instant};

@@ -1,15 +1,15 @@
 //! How much memory does data take as applications write it, with compression and without, beside the other servers?
 
 use crate::footprint::{self, Loaded};
-use crate::options::{bound, decimal, within, Bound};
+use crate::options::{Bound, bound, decimal, within};
 use crate::programs::WithCompression;
 use crate::rounds::geometric_mean;
 use crate::table::{cells, figure, head, thousands};
-use crate::{demand, Outcome};
+use crate::{Outcome, demand};
 use clap::builder::PossibleValuesParser;
 use std::fmt;
 use std::time::Duration;
-use workloads::realistic::{DataSet, DATA_SETS};
+use workloads::realistic::{DATA_SETS, DataSet};
 
 /// Resident bytes per key of sessions, cached replies, objects, jobs and other realistic data
 ///

@@ -1,10 +1,10 @@
 //! How good is eviction? A cache with a full memory is asked for keys, and gets those that it lacks.
 
+use crate::Outcome;
 use crate::options::positive;
-use crate::programs::{setting, Choice, Side};
+use crate::programs::{Choice, Side, setting};
 use crate::servers::{cpu_us_of, send_all, setup};
 use crate::table::{cells, figure, head};
-use crate::Outcome;
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Kind;
 use ringslot_tests::random::Random;

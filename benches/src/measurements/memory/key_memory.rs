@@ -1,13 +1,13 @@
 //! How many resident bytes does a small key take, and how many come back when keys are deleted?
 
+use crate::Outcome;
 use crate::machine::Placement;
 use crate::measurements::cost::compare::Single;
 use crate::memory::settled;
-use crate::options::{bound, one_of, positive, within, Bound};
-use crate::programs::{setting, Choice};
+use crate::options::{Bound, bound, one_of, positive, within};
+use crate::programs::{Choice, setting};
 use crate::servers::{connect, send_all};
 use crate::table::{cells, head};
-use crate::Outcome;
 use ringslot_tests::process::resident_bytes;
 use ringslot_tests::server::Server;
 use ringslot_tests::values::args;

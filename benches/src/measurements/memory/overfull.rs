@@ -2,14 +2,14 @@
 
 use crate::options::positive;
 use crate::servers::setup;
-use crate::{demand, programs, Outcome};
+use crate::{Outcome, demand, programs};
 use ringslot_tests::client::Client;
 use ringslot_tests::process::{peak_resident_bytes, resident_bytes};
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::count;
 use ringslot_tests::reply::encode;
 use ringslot_tests::server::Server;
-use ringslot_tests::values::{args, make, Args};
+use ringslot_tests::values::{Args, args, make};
 use std::time::{Duration, Instant};
 
 /// The promise: so many times `maxmemory`, and so many megabytes.

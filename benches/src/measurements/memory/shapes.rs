@@ -4,11 +4,11 @@ mod shape;
 
 use crate::footprint::{self, Loaded};
 use crate::options::decimal;
-use crate::programs::{setting, Choice, Side};
+use crate::programs::{Choice, Side, setting};
 use crate::rounds::geometric_mean;
 use crate::servers::setup;
 use crate::table::{cells, figure, head, thousands};
-use crate::{demand, Outcome};
+use crate::{Outcome, demand};
 use shape::Shape;
 use std::time::Duration;
 

@@ -1,10 +1,10 @@
 //! How many writes a second do 50 clients get that wait for each reply, with each fsync policy of the AOF?
 
-use crate::clients::open_loop::{capacity, Requests, CAPACITY};
+use crate::clients::open_loop::{CAPACITY, Requests, capacity};
 use crate::options::positive;
 use crate::rounds::median;
 use crate::servers::{setup, with_aof};
-use crate::{programs, Outcome};
+use crate::{Outcome, programs};
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::encode;
 use ringslot_tests::server::Setup;

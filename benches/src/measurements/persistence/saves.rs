@@ -5,13 +5,13 @@
 //! ```
 
 use crate::clients::mixed::Mixed;
-use crate::clients::open_loop::{capacity, percentile, waits, CAPACITY};
+use crate::clients::open_loop::{CAPACITY, capacity, percentile, waits};
 use crate::memory::with_child;
 use crate::options::positive;
 use crate::rounds::median;
 use crate::servers::{connect, setup};
 use crate::table::{cells, ms};
-use crate::{demand, programs, Outcome};
+use crate::{Outcome, demand, programs};
 use ringslot_tests::replicas::count;
 use ringslot_tests::server::Server;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -85,7 +85,9 @@ pub struct Options {
 pub fn run(options: Options) -> Outcome {
     let Options { megabytes, rounds, cores } = options;
     let keys = (megabytes << 20) / VALUE;
-    println!("{keys} values of {VALUE} bytes. Waits in ms, {cores} cores. In parentheses: those of the median second.\n");
+    println!(
+        "{keys} values of {VALUE} bytes. Waits in ms, {cores} cores. In parentheses: those of the median second.\n"
+    );
     println!("| server | requests a second | p99.9 before | p99.9 during | times | seconds | more memory |");
     println!("|---|---:|---:|---:|---:|---:|---:|");
     let programs = [programs::ringslot()?, programs::reference()?];

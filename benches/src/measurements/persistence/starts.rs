@@ -1,12 +1,12 @@
 //! How long does a server with many small keys take to start?
 
+use crate::Outcome;
 use crate::machine::cpu_seconds;
 use crate::options::positive;
 use crate::programs::Choice;
 use crate::rounds::medians;
-use crate::servers::{ask, setup, PATIENCE};
+use crate::servers::{PATIENCE, ask, setup};
 use crate::table::{head, thousands};
-use crate::Outcome;
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Stopped};

@@ -14,8 +14,8 @@
 //!    the next start finds the edit again.
 //! 6. What another `acl-pubsub-default` makes of a line is no edit.
 
-use super::entries::{made_ms, USER};
-use crate::{Context, User, Users, DEFAULT};
+use super::entries::{USER, made_ms};
+use crate::{Context, DEFAULT, User, Users};
 use ledger::{Entry, Later, Ledger, Lines, Record, Span};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -8,7 +8,7 @@
 //! An answer is an entry like any other, so the ledgers still become equal, also those of nodes that lack these rules.
 
 use super::entries::{
-    asks_for_password, hashes, is_meant_to_open, is_open, provisional_stamp, with_passwords_of, USER,
+    USER, asks_for_password, hashes, is_meant_to_open, is_open, provisional_stamp, with_passwords_of,
 };
 use crate::Users;
 use ledger::{Entry, Ledger};

@@ -6,8 +6,8 @@
 //!
 //! Nothing behind a barrier is handed out before all errands in front of it have ended.
 
-use super::window::Source;
 use super::Step;
+use super::window::Source;
 use node::Errand;
 use std::collections::VecDeque;
 

@@ -10,7 +10,7 @@
 //! 2. A published message stays among the writes while one core has all of them. Otherwise it runs when all cores are done.
 
 use resp::{Args, OwnedBatch};
-use slot::{ones, Homes};
+use slot::{Homes, ones};
 
 /// A window is full when one core has so many commands, or when all cores together have so many.
 const COMMANDS_OF_CORE: usize = 1024;

@@ -4,11 +4,11 @@
 
 use commands::table::Flags;
 use commands::{Command, Table};
-use rdb::dump::{open_with_optional_checksum, version, COMMON_VERSION};
-use rdb::file::{read_functions, ARRAYS, FIELD_EXPIRY, PRODUCERS};
+use rdb::dump::{COMMON_VERSION, open_with_optional_checksum, version};
+use rdb::file::{ARRAYS, FIELD_EXPIRY, PRODUCERS, read_functions};
 use rdb::read::Reader;
-use rdb::{kind, ModuleId, Newer, FIRST_VALKEY_VERSION};
-use resp::{parse_integer, Args, Response};
+use rdb::{FIRST_VALKEY_VERSION, ModuleId, Newer, kind};
+use resp::{Args, Response, parse_integer};
 use std::fmt;
 
 /// The formats of further types, each with a command of the servers that read it. Only Ringslot reads the others.

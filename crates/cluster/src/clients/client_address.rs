@@ -78,11 +78,7 @@ impl ClientAddresses {
             Family::Ipv4 => &self.ipv4,
             Family::Ipv6 => &self.ipv6,
         };
-        if announced.is_empty() {
-            ip
-        } else {
-            announced
-        }
+        if announced.is_empty() { ip } else { announced }
     }
 }
 

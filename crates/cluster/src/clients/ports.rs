@@ -8,10 +8,10 @@
 //!
 //! The node table and nodes.conf have both ports under their own names, whatever `tls-cluster` says.
 
-use crate::machine::Cluster;
-use crate::membership::nodes::Node;
 use crate::NodeId;
 use crate::Settings;
+use crate::machine::Cluster;
+use crate::membership::nodes::Node;
 
 impl Settings {
     /// Turns the plain port and the TLS port into `port` and `other_port` of a message.

@@ -1,7 +1,7 @@
 //! Publications: messages of clients on their way to the subscribers of other nodes (sections 1.2 and 1.6).
 
 use crate::machine::Cluster;
-use crate::wire::codec::{kind, Body, Packet, Publication, Recipients};
+use crate::wire::codec::{Body, Packet, Publication, Recipients, kind};
 use std::sync::Arc;
 
 impl Cluster {

@@ -8,10 +8,10 @@
 //! 4. nodes.conf keeps both reasons, as `stoppedFirst 1` and `replaced1 <that moment in unix milliseconds>`.
 
 use super::stale;
+use crate::ClusterState;
 use crate::machine::TICK_MS;
 use crate::step::{Step, View};
-use crate::ClusterState;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 
 /// Rule 2, in node timeouts.
 const MAY_RETURN: u64 = 10;

@@ -9,7 +9,7 @@
 
 use crate::fnv;
 use crate::membership::nodes::{Node, NodeKey};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::cmp::Ordering;
 
 /// A short form of a replication id.

@@ -28,14 +28,14 @@
 use super::best_copy;
 use super::histories::Histories;
 use super::rotation::Rotation;
-use super::succession::{may_be_asked, ASK_EVERY};
+use super::succession::{ASK_EVERY, may_be_asked};
 use crate::machine::{Cluster, TICK_MS};
 use crate::membership::health::WRITABLE_DELAY_MS;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Step, View};
 use crate::sync::SyncCommit;
 use crate::{LogLevel, Output};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 
 /// Ticks between two lines in the log while a node that came back has no replica to ask.
 const REMIND_EVERY: u64 = 200;

@@ -11,9 +11,9 @@
 //!
 //! Nobody waits for the outcome of another election, so a turn takes one save of nodes.conf. Safety does not depend on the turns.
 
+use crate::NodeId;
 use crate::membership::nodes::{Health, Node, NodeKey};
 use crate::view::View;
-use crate::NodeId;
 use std::collections::BTreeMap;
 
 /// For how many ticks after its last request for votes a replica may still win.

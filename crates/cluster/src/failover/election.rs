@@ -20,11 +20,11 @@ mod eligibility;
 mod ranking;
 mod request;
 
+use crate::LogLevel;
 use crate::machine::Cluster;
 use crate::membership::answers::Answers;
 use crate::membership::nodes::NodeKey;
-use crate::LogLevel;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use request::Request;
 use std::collections::BTreeSet;
 
@@ -98,8 +98,7 @@ impl Cluster {
             return;
         }
         self.election.primary_is_empty = true;
-        let text =
-            "Our master came back without data. Not synchronizing: a replica that has it should take over. \
+        let text = "Our master came back without data. Not synchronizing: a replica that has it should take over. \
                     CLUSTER REPLICATE makes this node as empty as the master.";
         self.log(LogLevel::Warning, text.to_owned());
         self.stand_for_election(now_ms);

@@ -17,11 +17,11 @@
 use super::best_copy::History;
 use super::copy_messages::CopyMessage;
 use super::replication::Files;
+use crate::LinkId;
 use crate::membership::health::WRITABLE_DELAY_MS;
 use crate::membership::nodes::Health;
 use crate::step::{Action, Step, View};
 use crate::wire::protocols::ModuleMessage;
-use crate::LinkId;
 
 /// Rule 1: the offset up to which an AOF reaches.
 const ALL: u64 = u64::MAX;

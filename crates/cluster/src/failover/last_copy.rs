@@ -21,7 +21,7 @@ use crate::membership::nodes::{Node, NodeKey};
 use crate::membership::reports::Reports;
 use crate::step::{Step, View};
 use crate::{LogLevel, NodeId};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::collections::BTreeSet;
 
 /// Nodes that are told to stop within so many ticks stop together (rule 4).

@@ -248,13 +248,12 @@ impl Cluster {
         let (myself, primary) = (&self.nodes[self.myself], &self.nodes[self.primary_or_myself()]);
         if let ManualFailover::Wanted { target: Some(target), is_ready: is_ready @ false, .. } =
             &mut self.manual
+            && best_copy::has_reached(myself, primary, *target)
         {
-            if best_copy::has_reached(myself, primary, *target) {
-                *is_ready = true;
-                let text = "All master replication stream processed, manual failover can start.";
-                self.log(LogLevel::Notice, text.to_owned());
-                self.stand_for_election(now_ms);
-            }
+            *is_ready = true;
+            let text = "All master replication stream processed, manual failover can start.";
+            self.log(LogLevel::Notice, text.to_owned());
+            self.stand_for_election(now_ms);
         }
     }
 

@@ -16,10 +16,10 @@
 
 use super::best_copy;
 use super::rotation::Rotation;
+use crate::LogLevel;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Step, View};
 use crate::sync::SyncCommit;
-use crate::LogLevel;
 
 /// The ticks in which a replica has to begin its failover.
 const BEGINNING: u64 = 20;

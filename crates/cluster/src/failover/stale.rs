@@ -16,10 +16,10 @@
 //!
 //! With sync commit, the record decides who may lead.
 
+use crate::NodeId;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::membership::reports::Reports;
 use crate::step::{Step, View};
-use crate::NodeId;
 use std::collections::BTreeMap;
 
 /// The replicas that do not follow their primaries.

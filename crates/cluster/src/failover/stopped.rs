@@ -11,10 +11,10 @@
 //! 3. A node forgets the offset when the replica's primary has answered for some node timeouts without naming it.
 //! 4. The offsets are in nodes.conf, as `stopped1 <replica>:<offset>`.
 
+use crate::NodeId;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Action, Step};
 use crate::wire::protocols::ModuleMessage;
-use crate::NodeId;
 use std::collections::BTreeMap;
 
 const VERSION: &str = "1";

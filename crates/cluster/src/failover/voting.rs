@@ -14,7 +14,7 @@ use crate::machine::Cluster;
 use crate::membership::nodes::{Health, NodeKey};
 use crate::wire::codec::{Body, Header};
 use crate::{LogLevel, MessageFlags};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 
 /// A candidate that is still a replica this long after our vote, and has stopped asking, has not won.
 const OUTCOME_MS: u64 = 5_000;

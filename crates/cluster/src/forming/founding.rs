@@ -12,9 +12,9 @@
 //! 3. A ballot is void when it is neither the founder's offer nor founded. An offer is not stored and never made twice, so a void
 //!    ballot stays void.
 
-use super::layout::{lay_out, Candidate};
-use super::status::{Part, Promise, Stage, Status};
 use super::Forming;
+use super::layout::{Candidate, lay_out};
+use super::status::{Part, Promise, Stage, Status};
 use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
 use crate::{LogLevel, NodeId};
@@ -119,10 +119,10 @@ impl Forming {
             match status {
                 _ if !cx.answers(key) || node.is_witness => {}
                 None | Some((_, Stage::Settled, _)) => {
-                    return Err(format!("node {id} at {ip}, which has neither a cluster nor cluster-join"))
+                    return Err(format!("node {id} at {ip}, which has neither a cluster nor cluster-join"));
                 }
                 Some((_, Stage::Waiting | Stage::Joining, _)) => {
-                    return Err(format!("node {id} at {ip} to be ready"))
+                    return Err(format!("node {id} at {ip} to be ready"));
                 }
                 Some((_, _, (0, _))) => spares.push(id),
                 Some((status, _, numbers)) if numbers == (shards, replicas) => {
@@ -131,7 +131,7 @@ impl Forming {
                 Some(_) => {
                     return Err(format!(
                         "node {id} at {ip} to get the same cluster-shards and cluster-replicas"
-                    ))
+                    ));
                 }
             }
         }

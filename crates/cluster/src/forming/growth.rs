@@ -19,13 +19,13 @@ mod message;
 
 use super::status::Stage;
 use super::{Forming, SECOND};
-use crate::forming::balance::{plan, step, Givers, Memory, Share};
+use crate::forming::balance::{Givers, Memory, Share, plan, step};
 use crate::membership::nodes::NodeKey;
 use crate::step::{Step, View};
 use crate::wire::protocols::ModuleMessage;
 use crate::{ClusterState, LogLevel, NodeId, Output};
 use message::Answer;
-use slot::{SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, SlotSet};
 
 pub(crate) use message::Message;
 

@@ -3,7 +3,7 @@
 
 use super::status::{Part, Place};
 use crate::NodeId;
-use slot::{Slot, SlotRange, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot, SlotRange};
 use std::collections::BTreeMap;
 
 /// A node that gets a part.

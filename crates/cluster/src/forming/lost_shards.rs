@@ -9,9 +9,9 @@
 use super::discovery::Discovery;
 use super::status::Stage;
 use super::{Forming, SECOND};
+use crate::LogLevel;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Action, Step, View};
-use crate::LogLevel;
 use slot::{Slot, SlotSet};
 
 /// Returns the slots that no node serves which answers.

@@ -23,7 +23,7 @@ use crate::membership::nodes::NodeKey;
 use crate::membership::reports::{Mood, Reports};
 use crate::step::{Step, View};
 use crate::{ClusterState, LogLevel};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use picture::Picture;
 use plan::{Ground, Move};
 

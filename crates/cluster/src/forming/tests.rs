@@ -1,7 +1,7 @@
 use super::*;
-use crate::step::fixture::{id, slots, Fixture};
-use crate::step::Action;
 use crate::Settings;
+use crate::step::Action;
+use crate::step::fixture::{Fixture, id, slots};
 
 /// A new node of a cluster with two shards, which knows the other one.
 struct Newcomer {

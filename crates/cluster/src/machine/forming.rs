@@ -1,9 +1,9 @@
 //! The events of discovery, forming and reports, and the links and handshakes that they need.
 
 use super::Cluster;
+use crate::forming::Place;
 use crate::forming::balance::Memory;
 use crate::forming::spread::{Duty, Spread};
-use crate::forming::Place;
 use crate::membership::links::Link;
 use crate::membership::nodes::NodeKey;
 use crate::membership::reports::{Mood, Report};

@@ -1,9 +1,9 @@
 //! Questions that are asked by a PING: only a PONG to a later PING of the same link answers them.
 
+use crate::LinkId;
 use crate::machine::Cluster;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::view::View;
-use crate::LinkId;
 use slot::SlotSet;
 use std::collections::BTreeMap;
 

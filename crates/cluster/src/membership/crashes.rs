@@ -17,10 +17,10 @@
 //!    (`failover/evidence.rs`). So without sync commit, a primary with an AOF gets that time to come back, and the other shards go
 //!    on serving.
 
+use crate::ClusterState;
 use crate::membership::nodes::{Health, NodeKey};
 use crate::view::View;
-use crate::ClusterState;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::collections::BTreeSet;
 
 /// For how many ticks writes still wait when a majority answers again. The news of an election comes meanwhile.

@@ -1,7 +1,7 @@
 //! Whose majority counts: for failures, for elections, and for whether a node may serve.
 
-use crate::membership::nodes::{Node, NodeKey, Nodes};
 use crate::NodeId;
+use crate::membership::nodes::{Node, NodeKey, Nodes};
 use std::collections::BTreeSet;
 
 /// The groups of nodes of which a quorum has a majority each. By default that is one group, as in Redis: the primaries with slots.

@@ -20,7 +20,7 @@
 use crate::machine::Cluster;
 use crate::membership::crashes;
 use crate::membership::nodes::{Health, NodeKey};
-use crate::wire::codec::{kind, Body};
+use crate::wire::codec::{Body, kind};
 use crate::{LogLevel, MessageFlags};
 
 /// A node sends on two links, so its report can overtake an older heartbeat that denies it, by about so long.

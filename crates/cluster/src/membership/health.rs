@@ -12,7 +12,7 @@
 
 use crate::machine::Cluster;
 use crate::{ClusterState, LogLevel};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use slot::SLOT_COUNT;
 
 pub(crate) const WRITABLE_DELAY_MS: u64 = 2000;

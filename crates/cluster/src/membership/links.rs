@@ -13,9 +13,9 @@
 //! 3. Links of unknown nodes ("strangers") are bounded in number (the oldest is closed) and in the length of their
 //!    messages.
 
+use crate::CorePorts;
 use crate::membership::nodes::NodeKey;
 use crate::wire::packet_reader::PacketReader;
-use crate::CorePorts;
 use std::collections::BTreeMap;
 
 /// The name of a link. The machine numbers the links that it makes, and the shell those that it accepts; one bit keeps

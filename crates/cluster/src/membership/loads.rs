@@ -21,7 +21,7 @@ use crate::membership::nodes::{Node, NodeKey};
 use crate::view::View;
 use crate::wire::protocols::ModuleMessage;
 use crate::{ClusterError, LinkId, NodeId, Output, ShardId};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use slot::SlotSet;
 use std::collections::BTreeMap;
 

@@ -227,10 +227,10 @@ impl Cluster {
     ) {
         let ours = self.links.get(link).and_then(|found| found.node).filter(|_| link.is_outbound());
         // 4. Is the sender the node that we expect on this link?
-        if let Some(expected) = ours {
-            if self.check_identity(link, expected, sender, header) == Proceed::LinkClosed {
-                return;
-            }
+        if let Some(expected) = ours
+            && self.check_identity(link, expected, sender, header) == Proceed::LinkClosed
+        {
+            return;
         }
         // The answer to our MEET counts in full (rule 5 of `handshake.rs`).
         let met =

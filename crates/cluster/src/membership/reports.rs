@@ -11,11 +11,11 @@
 //!
 //! Not here: what follows from reports (`forming/spread.rs`, `failover/last_copy.rs`, `failover/stale.rs`).
 
+use crate::LinkId;
 use crate::forming::Place;
 use crate::membership::nodes::NodeKey;
 use crate::step::{Step, View};
 use crate::wire::protocols::ModuleMessage;
-use crate::LinkId;
 use std::collections::BTreeMap;
 
 const VERSION: &str = "1";

@@ -17,12 +17,12 @@
 //!
 //! Not here: the clock of the lease. The shell has one that steps of the wall clock do not move.
 
+use crate::LogLevel;
 use crate::machine::Cluster;
 use crate::membership::answers::Answers;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::view::View;
-use crate::LogLevel;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 
 /// The shortest lease. It outlasts some ticks, whatever the node timeout is.
 const MIN_LEASE_MS: u64 = 500;

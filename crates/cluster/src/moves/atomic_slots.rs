@@ -13,12 +13,12 @@
 //! 3. An elected replica leads only when the targets of its primary's offers have answered a ping, or are silent. A target that
 //!    has seen the request for votes takes no slots (`moves/imports.rs`), and the answer of one that has taken them says so.
 
+use crate::NodeId;
 use crate::membership::nodes::NodeKey;
 use crate::moves::exports::Exports;
-use crate::moves::open_slots::{read_ranges, write_ranges, OpenSlots};
+use crate::moves::open_slots::{OpenSlots, read_ranges, write_ranges};
 use crate::step::{Step, View};
 use crate::wire::protocols::ModuleMessage;
-use crate::NodeId;
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
 
@@ -55,7 +55,12 @@ impl Message {
         let (count, rest) = bytes.strip_prefix(&[VERSION])?.split_first_chunk()?;
         let (targets, mut rest) =
             rest.split_at_checked(usize::from(u16::from_be_bytes(*count)) * NodeId::LEN)?;
-        let targets = targets.chunks_exact(NodeId::LEN).map(NodeId::parse).collect::<Option<_>>()?;
+        let targets = targets
+            .as_chunks::<{ NodeId::LEN }>()
+            .0
+            .iter()
+            .map(|id| NodeId::parse(id))
+            .collect::<Option<_>>()?;
         let slots = read_ranges(&mut rest)?;
         rest.is_empty().then_some(Message { targets, slots })
     }

@@ -13,10 +13,10 @@
 //!    replica does that takes over without having heard.
 //! 3. Changes that come while the replicas are being asked share the next round.
 
+use crate::LinkId;
 use crate::membership::links::Links;
 use crate::membership::nodes::Health;
 use crate::step::View;
-use crate::LinkId;
 
 /// How many ticks a replica has for its answer. Valkey waits as long.
 const PATIENCE: u64 = 20;

@@ -13,12 +13,12 @@
 //! 3. No two notices have the same number, whichever node makes them: a number has the time in seconds and the node's
 //!    [tag](tag_of).
 
+use crate::NodeId;
 use crate::moves::exports::Exports;
 use crate::output::Output;
 use crate::ownership::routing::{RoutingMap, RoutingNode, UNASSIGNED};
 use crate::step::{Action, Step};
 use crate::wire::protocols::ModuleMessage;
-use crate::NodeId;
 use slot::{Slot, SlotRange, SlotSet};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -12,10 +12,10 @@
 //! ignore the message and send none. Valkey puts each SETSLOT into its replication stream instead. A replica keeps the list
 //! in memory only; `inheritance.rs` uses it.
 
+use crate::NodeId;
 use crate::membership::nodes::NodeKey;
 use crate::step::{Step, View};
 use crate::wire::protocols::ModuleMessage;
-use crate::NodeId;
 use slot::{Slot, SlotRange, SlotSet};
 use std::collections::BTreeMap;
 
@@ -104,7 +104,7 @@ pub(crate) fn read_ranges(bytes: &mut &[u8]) -> Option<SlotSet> {
     let (count, rest) = bytes.split_at_checked(2)?;
     let (ranges, rest) = rest.split_at_checked(4 * usize::from(two(count)))?;
     let mut slots = SlotSet::new();
-    for range in ranges.chunks_exact(4) {
+    for range in ranges.as_chunks::<4>().0 {
         let range = SlotRange::new(Slot::new(two(range))?, Slot::new(two(&range[2..]))?)?;
         // A slot is named once, which also limits the work for a message.
         if !range.slots().all(|slot| slots.insert(slot)) {

@@ -1,8 +1,8 @@
 use super::*;
 use crate::membership::nodes::{Health, NodeKey};
 use crate::moves::imports::{Grant, LEASE_MS};
-use crate::step::fixture::{id, slots, Fixture};
 use crate::step::Action;
+use crate::step::fixture::{Fixture, id, slots};
 use crate::{Handover, ImportError, Output, Settings, Takeover};
 use slot::SlotSet;
 

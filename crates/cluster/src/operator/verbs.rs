@@ -233,7 +233,7 @@ impl Cluster {
                 (true, true) => return Err(ClusterError::SlotBusy(slot.get())),
                 // An import that has failed is about to delete the keys of its slots.
                 (false, true) if self.moves.imports.has_slot(slot) => {
-                    return Err(ClusterError::SlotBusy(slot.get()))
+                    return Err(ClusterError::SlotBusy(slot.get()));
                 }
                 (false, false) => return Err(ClusterError::SlotUnassigned(slot.get())),
                 _ => {}

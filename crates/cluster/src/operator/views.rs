@@ -13,7 +13,7 @@ use crate::wire::codec::kind;
 use crate::{
     ClientKind, ClusterError, ClusterState, CorePorts, EndpointType, Family, NodeFlags, NodeId, ShardId,
 };
-use slot::{Slot, SlotRange, SlotSet, SLOTS};
+use slot::{SLOTS, Slot, SlotRange, SlotSet};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -256,7 +256,7 @@ impl Cluster {
         line("cluster_current_epoch", &self.current_epoch);
         line("cluster_my_epoch", &self.nodes[self.primary_or_myself()].config_epoch);
         for (direction, counts) in [("sent", &self.stats.sent), ("received", &self.stats.received)] {
-            for (name, &count) in kind::NAMES.iter().zip(counts).filter(|(_, &count)| count > 0) {
+            for (name, &count) in kind::NAMES.iter().zip(counts).filter(|&(_, &count)| count > 0) {
                 line(&format!("cluster_stats_messages_{name}_{direction}"), &count);
             }
             line(&format!("cluster_stats_messages_{direction}"), &counts.iter().sum::<u64>());

@@ -10,10 +10,10 @@
 //! 3. A new epoch wins all slots that we claim. So a collision waits while a replica is about to replace us, and while the cluster is
 //!    down in our view, as after a start: others may have taken our slots, and have writes that we lack.
 
+use crate::LogLevel;
 use crate::machine::Cluster;
 use crate::membership::nodes::NodeKey;
 use crate::wire::codec::{ClaimedRole, Header};
-use crate::LogLevel;
 use slot::SlotSet;
 
 impl Cluster {

@@ -15,7 +15,7 @@
 use crate::machine::Cluster;
 use crate::membership::nodes::NodeKey;
 use crate::{ClientKind, CorePorts, Family, NodeId};
-use slot::{Slot, SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot, SlotSet};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 

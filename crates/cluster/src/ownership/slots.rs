@@ -26,7 +26,7 @@ use crate::machine::Cluster;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::wire::codec::{Body, Header};
 use crate::{LogLevel, Output};
-use slot::{Slot, SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot, SlotSet};
 use std::collections::BTreeMap;
 
 /// By how many epochs a node goes on when it takes slots without asking.

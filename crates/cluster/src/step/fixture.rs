@@ -12,7 +12,7 @@ use crate::storage::disk::Saves;
 use crate::view::{Facts, View};
 use crate::wire::protocols::ModuleMessage;
 use crate::{ClusterState, NodeId, RoutingMap, Settings, ShardId, UNASSIGNED};
-use slot::{SlotRange, SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, SlotRange, SlotSet};
 use std::sync::Arc;
 
 /// A cluster that is up, as one of its primaries sees it. Actions are not carried out.

@@ -17,7 +17,7 @@
 //! 5. A promoted replica holds writes until its role is on disk. Until then, a former primary that comes back may serve again.
 
 use crate::machine::Cluster;
-use crate::wire::codec::{kind, kind_of, ClaimedRole, Header};
+use crate::wire::codec::{ClaimedRole, Header, kind, kind_of};
 use crate::{NodeFlags, NodeId, Output, ShardId};
 use slot::SlotSet;
 use std::collections::VecDeque;

@@ -306,7 +306,7 @@ impl Loader {
         if fields.len().is_multiple_of(2) {
             return Err(LoadProblem::Fields);
         }
-        for pair in fields[1..].chunks_exact(2) {
+        for pair in fields[1..].as_chunks::<2>().0 {
             if pair[0].eq_ignore_ascii_case("currentEpoch") {
                 self.current_epoch = number(pair[1])?;
             } else if pair[0].eq_ignore_ascii_case("lastVoteEpoch") {

@@ -8,16 +8,16 @@
 //! The successor waits after its change. If it ended its link first, a primary that is up would drop it during the wait.
 //! It does not make itself the only member before it leads, because it may die first. The leader then drops its predecessor at once.
 
-use super::leader::{keep_minimum, Leader};
-use super::message::{Message, Standing};
-use super::record::{list, Record, Stage};
 use super::SyncCommit;
-use super::{Member, Part, Shard, HEARD};
+use super::leader::{Leader, keep_minimum};
+use super::message::{Message, Standing};
+use super::record::{Record, Stage, list};
+use super::{HEARD, Member, Part, Shard};
 use crate::failover::replication::Promotion;
 use crate::machine::TICK_MS;
 use crate::step::{Action, Step, View};
 use crate::{LogLevel, NodeId};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::sync::Arc;
 
 /// For how many ticks a node leaves the shard to another one whose record it has found. That node may be about to claim the slots.

@@ -10,11 +10,11 @@
 //! 3. The first record has the primary's slots. So no draft is made while slots move, and none move by the rules without the mode
 //!    once there is one.
 
+use super::Shard;
+use super::SyncCommit;
 use super::leader::choose_voters;
 use super::message::Message;
 use super::record::{Ballot, Record, Stage};
-use super::Shard;
-use super::SyncCommit;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::step::{Step, View};
 use crate::{ClusterState, NodeId};

@@ -8,8 +8,8 @@
 //! keys stay. A receipt says that this shard has taken a gift. A gift with the reverse of a receipt's number returns those
 //! slots to their source. `transfers.rs` has the rules.
 
-use crate::storage::nodes_conf::{slots_of_text, text_of};
 use crate::ShardId;
+use crate::storage::nodes_conf::{slots_of_text, text_of};
 use slot::SlotSet;
 use std::fmt;
 

@@ -12,10 +12,10 @@
 //! A leader whose disk is sick has to take in the replica that will succeed it. So nodes.conf counts some ballots as drawn in advance.
 
 use super::message::{Message, Standing};
-use super::record::{Record, Stage, MAX_MEMBERS, MAX_VOTERS};
+use super::record::{MAX_MEMBERS, MAX_VOTERS, Record, Stage};
 use super::{Member, Progress, SyncReport};
 use crate::NodeId;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// For how many ticks a request to be dropped counts. The member repeats it at each tick.

@@ -1,12 +1,12 @@
 //! What each message of sync commit does, and what a voter of an election adds to its vote.
 
+use super::SyncCommit;
 use super::message::{Message, Standing};
 use super::record::{Ballot, Record, Stage};
-use super::SyncCommit;
-use super::{Part, Shard, REPEAT};
+use super::{Part, REPEAT, Shard};
 use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 
 impl SyncCommit {
     /// Returns whether this node, as a voter, knows that the shard of this primary has a record.

@@ -7,8 +7,8 @@
 //!       '----------------^
 //! ```
 
-use super::holdings::Holdings;
 use super::Member;
+use super::holdings::Holdings;
 use crate::{NodeId, ShardId};
 use std::collections::BTreeSet;
 use std::fmt;

@@ -2,10 +2,10 @@
 //!
 //! A request that needs a change of the record is answered later, by [`SyncCommit::take_answer`]. One is open at a time.
 
+use super::SyncCommit;
 use super::changes::Candidacy;
 use super::message::Message;
-use super::SyncCommit;
-use super::{Part, HEARD};
+use super::{HEARD, Part};
 use crate::failover::replication::Promotion;
 use crate::membership::crashes::Crashes;
 use crate::membership::nodes::{Node, NodeKey};

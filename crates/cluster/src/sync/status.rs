@@ -1,10 +1,10 @@
 //! The state of sync commit as the cores and operators see it.
 
-use super::record::{list, Stage};
 use super::SyncCommit;
-use super::{Part, Shard, SyncRole, SyncStatus, HEARD};
-use crate::step::{Step, View};
+use super::record::{Stage, list};
+use super::{HEARD, Part, Shard, SyncRole, SyncStatus};
 use crate::LogLevel;
+use crate::step::{Step, View};
 
 /// For how many ticks a change may take before the status says that the shard waits for it.
 const SLOW_CHANGE: u64 = 10;

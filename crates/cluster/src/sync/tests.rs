@@ -1,6 +1,6 @@
 use super::record::samples::{ballot, record};
 use super::*;
-use crate::step::fixture::{slots, Fixture};
+use crate::step::fixture::{Fixture, slots};
 use crate::{ClusterError, Settings};
 
 /// Returns the primary a, which has slots and wants the mode.

@@ -33,15 +33,15 @@ pub(crate) use marks::Marks;
 pub(crate) use message::Message;
 pub(crate) use target::Admission;
 
-use super::holdings::{Deal, Holdings, Party, Wish, MOST_DEALS};
-use super::record::Record;
 use super::SyncCommit;
+use super::holdings::{Deal, Holdings, MOST_DEALS, Party, Wish};
+use super::record::Record;
 use super::{Part, Shard};
 use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
 use crate::wire::protocols::ModuleMessage;
 use crate::{NodeId, Output};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use inquiry::Inquiry;
 use message::{Kind, NO_RECORD};
 use slot::{Slot, SlotSet};
@@ -226,7 +226,9 @@ impl SyncCommit {
         let is_old = |deal: &Deal| lead.ages.get(&deal.job).is_some_and(|&age| age >= LONG);
         let deal = lead.holdings.deals().find(is_old)?;
         let advice = match self.is_orphaned(cx, deal) {
-            true => " No copy of its in-sync set is up. If all are lost, CLUSTER SYNC ACCEPT-LOSS keeps the best copy that is left.",
+            true => {
+                " No copy of its in-sync set is up. If all are lost, CLUSTER SYNC ACCEPT-LOSS keeps the best copy that is left."
+            }
             false => "",
         };
         Some(match lead.holdings.gift(deal) {

@@ -72,7 +72,7 @@ impl Votes {
             None => Message::Promise { name, ballot, record: vote.record.clone() },
             Some(record) => {
                 is_new |= vote.record.as_ref() != Some(&record);
-                vote.record = Some(record).filter(|_| !canary::is_planted(canary::Bug::VoterForgetsRecord));
+                vote.record = (!canary::is_planted(canary::Bug::VoterForgetsRecord)).then_some(record);
                 Message::Stored { name, ballot }
             }
         };

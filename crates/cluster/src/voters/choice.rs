@@ -1,10 +1,10 @@
 //! Which nodes should be the voters (rule 3).
 
 use super::peers::Peers;
+use crate::NodeId;
 use crate::membership::nodes::{Node, NodeKey};
 use crate::step::View;
 use crate::sync::MAX_VOTERS;
-use crate::NodeId;
 use slot::SLOT_COUNT;
 use std::collections::BTreeSet;
 

@@ -6,8 +6,8 @@
 //! ```
 
 use super::Voters;
-use crate::sync::{Proposer, Record, Stage, Vote};
 use crate::LoadProblem;
+use crate::sync::{Proposer, Record, Stage, Vote};
 use std::fmt::Write;
 
 const RECORD: &str = "voters1";

@@ -60,11 +60,7 @@ impl NodeFlags {
     /// Adds the flags of `other` if `condition` is true.
     #[must_use]
     pub fn with_if(self, condition: bool, other: NodeFlags) -> NodeFlags {
-        if condition {
-            self.with(other)
-        } else {
-            self
-        }
+        if condition { self.with(other) } else { self }
     }
 
     /// Returns these flags without those of `other`.
@@ -77,11 +73,7 @@ impl NodeFlags {
     pub fn names(self) -> String {
         let names: Vec<&str> =
             NodeFlags::NAMES.iter().filter(|(flag, _)| self.has(*flag)).map(|&(_, name)| name).collect();
-        if names.is_empty() {
-            "noflags".to_owned()
-        } else {
-            names.join(",")
-        }
+        if names.is_empty() { "noflags".to_owned() } else { names.join(",") }
     }
 }
 

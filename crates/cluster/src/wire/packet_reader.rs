@@ -11,7 +11,7 @@
 //! Memory: the part of a frame that has arrived, and never more than the limit plus one `feed`. Announcing a long frame
 //! makes us reserve nothing.
 
-use crate::wire::codec::{is_light, HEADER_LEN, LIGHT_HEADER_LEN, SIGNATURE};
+use crate::wire::codec::{HEADER_LEN, LIGHT_HEADER_LEN, SIGNATURE, is_light};
 
 /// Why a link has to be closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -9,7 +9,7 @@ use crate::membership::loads::Loads;
 use crate::membership::reports::Report;
 use crate::moves::{atomic_slots, notices, open_slots};
 use crate::wire::codec::Body;
-use crate::{forming, sync, voters, CorePorts};
+use crate::{CorePorts, forming, sync, voters};
 
 /// A protocol between Ringslot nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

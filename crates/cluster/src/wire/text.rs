@@ -2,8 +2,8 @@
 //! NODES and to `-MOVED`. Other nodes are honest but may have errors: a space or a line feed in a host name would make
 //! nodes.conf unreadable at the next start. A text that fails the check counts as not sent.
 
+use syntax::names::{LONGEST, is_zone};
 pub(crate) use syntax::names::{is_address, is_hostname, is_nodename};
-use syntax::names::{is_zone, LONGEST};
 
 /// Whether a text may be a name to resolve. One that ends in a number is a wrong address, which resolvers would take.
 pub(crate) fn is_resolvable(text: &str) -> bool {

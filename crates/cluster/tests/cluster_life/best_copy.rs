@@ -1,6 +1,6 @@
 //! Which copy leads after crashes and restarts. In each test member 0 is the primary, and 3 and 6 are its replicas.
 
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{FailoverKind, Files, LinkEnd, Settings};
 
 /// Returns a cluster with fast failover, whose members keep their data.

@@ -4,7 +4,7 @@
 //! `RINGSLOT_SEEDS=1000 cargo test -p ringslot-cluster chaos` runs more seeds than the quick set, `RINGSLOT_SEED=7` a
 //! single one.
 
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{FailoverKind, Settings};
 use std::collections::BTreeSet;
 

@@ -1,7 +1,7 @@
 //! Nodes tell each other the ports of their cores.
 
-use crate::puppet::{sent, TestMachine};
-use crate::world::{World, NODE_TIMEOUT};
+use crate::puppet::{TestMachine, sent};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::codec::{Body, Heartbeat};
 use cluster::{CorePorts, Family, LinkEnd, Protocol, Settings};
 

@@ -2,7 +2,7 @@
 
 mod sick_primary;
 
-use crate::puppet::{sent, slots, Puppet, TestMachine};
+use crate::puppet::{Puppet, TestMachine, sent, slots};
 use cluster::codec::{Body, ClaimedRole, Extension, Heartbeat, Message};
 use cluster::{MessageFlags, NodeFlags, Output};
 

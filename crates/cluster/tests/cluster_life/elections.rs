@@ -1,6 +1,6 @@
 //! Replicas that replace failed primaries.
 
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{FailoverKind, Settings};
 
 /// The time from a crash to a successor that serves: the node timeout, and a little for votes and ticks.

@@ -1,4 +1,4 @@
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 
 /// The time from silence to FAIL on all nodes: a ping is sent half a timeout after the last one at the latest, may be
 /// unanswered for a timeout, and then come a few rounds of gossip.

@@ -1,8 +1,8 @@
 //! Clusters that form themselves, take later nodes, and heal when addresses change.
 
-use crate::chaos::{end_faults, is_well, seeds, Random};
+use crate::chaos::{Random, end_faults, is_well, seeds};
 use crate::shell::{Data, Disk};
-use crate::world::{World, NAME, NODE_TIMEOUT};
+use crate::world::{NAME, NODE_TIMEOUT, World};
 use cluster::balance::Memory;
 use cluster::{Seed, Settings};
 use slot::{Slot, SlotSet};
@@ -136,7 +136,9 @@ fn no_value_of_cluster_info_has_a_colon() {
 fn nodes_with_other_numbers_found_nothing_and_say_so() {
     let mut world = World::with(3, |index| joining(if index == 2 { 2 } else { 3 }, 0));
     world.run_while(5_000, "no slot is served", |world| primaries(world).is_empty());
-    assert!(waits_for(&world, 0).ends_with("at 10.0.0.3 to get the same cluster-shards and cluster-replicas"));
+    assert!(
+        waits_for(&world, 0).ends_with("at 10.0.0.3 to get the same cluster-shards and cluster-replicas")
+    );
 }
 
 #[test]

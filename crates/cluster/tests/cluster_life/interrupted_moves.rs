@@ -1,6 +1,6 @@
 //! Slot moves that a crash or a claim interrupts, and keys in slots of other nodes.
 
-use crate::world::{share, World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World, share};
 use slot::{Slot, SlotSet};
 
 /// A slot of member 0. In a world with replicas, member 3 is the replica of 0, 4 that of 1, and 5 that of 2.

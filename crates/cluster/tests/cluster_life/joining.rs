@@ -1,4 +1,4 @@
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{EndpointType, Settings};
 
 #[test]

@@ -1,7 +1,7 @@
 //! Manual failovers in which the claim of the elected replica comes late, or never.
 
 use crate::manual_failovers::lost_writes;
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::FailoverKind;
 
 const ALL: [usize; 6] = [0, 1, 2, 3, 4, 5];

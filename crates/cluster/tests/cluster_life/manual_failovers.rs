@@ -1,7 +1,7 @@
 //! CLUSTER FAILOVER in its three forms.
 
-use crate::puppet::{sent, slots, Puppet, TestMachine};
-use crate::world::{World, NODE_TIMEOUT};
+use crate::puppet::{Puppet, TestMachine, sent, slots};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::codec::{Body, ClaimedRole, Heartbeat};
 use cluster::{
     ClusterError, FailoverKind, HistoryId, MessageFlags, NodeFlags, NodeId, Output, Position, Replication,

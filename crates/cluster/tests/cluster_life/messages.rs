@@ -1,7 +1,7 @@
-use crate::puppet::{closed, header, id, log, sent, slots, Puppet, TestMachine, TIMEOUT};
+use crate::puppet::{Puppet, TIMEOUT, TestMachine, closed, header, id, log, sent, slots};
 use cluster::codec::{
-    Body, ClaimedRole, Extension, GossipEntry, Heartbeat, Message, Packet, Publication, Recipients,
-    HEADER_LEN,
+    Body, ClaimedRole, Extension, GossipEntry, HEADER_LEN, Heartbeat, Message, Packet, Publication,
+    Recipients,
 };
 use cluster::{ClientKind, LinkEnd, LinkId, MessageFlags, NodeFlags, NodeId, Output};
 

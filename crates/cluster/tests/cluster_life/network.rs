@@ -1,7 +1,7 @@
 //! The network between the members. Wires deliver in order. They can break, and lose what was on them; and members can
 //! be cut off from each other, one way or both.
 
-use crate::world::{Event, Member, World, LATENCY};
+use crate::world::{Event, LATENCY, Member, World};
 use cluster::LinkId;
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-use crate::world::{share, World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World, share};
 use cluster::{FailoverKind, Settings, UNASSIGNED};
 use slot::Slot;
 use std::collections::BTreeSet;

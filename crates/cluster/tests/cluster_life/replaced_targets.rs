@@ -1,6 +1,6 @@
 //! Atomic migrations without sync commit, whose target takes the slot although its replica has replaced it.
 
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{ClusterError, Handover, ImportError, Settings, Takeover};
 use slot::{Slot, SlotSet};
 

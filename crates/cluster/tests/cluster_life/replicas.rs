@@ -1,6 +1,6 @@
 //! Replicas that come, go and move.
 
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{ClusterError, Family, Settings};
 
 #[test]

@@ -151,11 +151,13 @@ fn clients_of_all_nodes_hear_of_slots_that_move() {
     world.run_while(3000, "all have moved", |_| true);
     let notices = world.members[0].notices.clone();
     assert!((1..3).all(|index| world.members[index].notices.len() == notices.len()));
-    assert!((1..3).all(|index| world.members[index]
-        .notices
-        .iter()
-        .zip(&notices)
-        .all(|(a, b)| a.number == b.number)));
+    assert!(
+        (1..3).all(|index| world.members[index]
+            .notices
+            .iter()
+            .zip(&notices)
+            .all(|(a, b)| a.number == b.number))
+    );
     let mut numbers: Vec<u64> = notices.iter().map(|notice| notice.number).collect();
     numbers.dedup();
     assert_eq!(numbers.len(), notices.len());

@@ -5,7 +5,7 @@
 //! new writes all the time.
 
 use crate::sync_shell::SyncData;
-use crate::world::{Event, Member, World, LATENCY, START};
+use crate::world::{Event, LATENCY, Member, START, World};
 use cluster::{Files, HistoryId, Output, Position, Replication};
 use std::fmt::Write;
 

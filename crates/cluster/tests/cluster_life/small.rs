@@ -1,10 +1,10 @@
 //! Clusters with fewer than three shards, in which replicas and witnesses vote.
 
-use crate::chaos::{disturb, end_faults, is_well, seeds, Random};
+use crate::chaos::{Random, disturb, end_faults, is_well, seeds};
 use crate::forming::{joining, lose_disk};
 use crate::puppet::header;
-use crate::world::{World, NODE_TIMEOUT};
-use canary::{with_bug, Bug};
+use crate::world::{NODE_TIMEOUT, World};
+use canary::{Bug, with_bug};
 use cluster::codec::{Body, ClaimedRole, Header, Message};
 use cluster::{ClusterError, FailoverKind, Settings};
 use slot::Slot;

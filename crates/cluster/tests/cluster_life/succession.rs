@@ -1,6 +1,6 @@
 //! Primaries that want to be replaced, because they are about to stop or came back without data.
 
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{ClusterError, FailoverKind, Settings};
 
 /// Restarts a primary at once without its data, so that no node finds it failed.
@@ -21,7 +21,7 @@ fn an_empty_primary_makes_way_for_a_replica_that_has_the_data() {
             world.members[replica].data.is_trusting = replicas_are;
         }
         comes_back_empty(&mut world, 0);
-        let written = world.referee.acknowledged.iter().filter(|(_, &by)| by == 0).count();
+        let written = world.referee.acknowledged.iter().filter(|&(_, &by)| by == 0).count();
         world.run_until(NODE_TIMEOUT, "a replica takes over", |world| world.leads(3) || world.leads(6));
         let successor = if world.leads(3) { 3 } else { 6 };
         world.run_until(2 * NODE_TIMEOUT, "the others follow", |world| {

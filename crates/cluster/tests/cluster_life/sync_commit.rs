@@ -4,7 +4,7 @@
 mod majority;
 mod moves;
 
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{Cluster, ClusterError, FailoverKind, Settings, SyncStatus};
 
 const LEASE: u64 = NODE_TIMEOUT / 2;

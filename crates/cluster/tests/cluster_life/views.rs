@@ -1,4 +1,4 @@
-use crate::puppet::{id, slots, TestMachine};
+use crate::puppet::{TestMachine, id, slots};
 use crate::world::World;
 use cluster::codec::{Body, ClaimedRole, Heartbeat};
 use cluster::{

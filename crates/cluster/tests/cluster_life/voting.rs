@@ -1,4 +1,4 @@
-use crate::puppet::{id, log, sent, slots, Puppet, TestMachine, TIMEOUT};
+use crate::puppet::{Puppet, TIMEOUT, TestMachine, id, log, sent, slots};
 use cluster::codec::{Body, ClaimedRole, Header};
 use cluster::{Cluster, MessageFlags, NodeFlags, Output};
 

@@ -6,7 +6,7 @@ use crate::network::{Network, Wire};
 use crate::referee::Referee;
 use crate::shell::{Data, Disk};
 use cluster::{Cluster, ClusterState, FailoverKind, LinkEnd, LinkId, Settings};
-use slot::{Slot, SlotSet, SLOTS};
+use slot::{SLOTS, Slot, SlotSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 

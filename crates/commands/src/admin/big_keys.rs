@@ -9,7 +9,7 @@ use crate::framework::extension::type_name;
 use crate::framework::table::{Command, EveryCore, Flags, Run, Trait};
 use crate::framework::{Exec, Gathered, RankedKey, Visit};
 use crate::spec::help;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 

@@ -19,7 +19,7 @@ use crate::framework::table::{Command, Flags, Run, Trait};
 use crate::framework::{ClusterExec, Exec, ToCount};
 use crate::state::core_ports::{divide_shards, divide_slots};
 use cluster::{ClusterError, FailoverKind, NodeView, ShardNodeView};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use slot::{Slot, SlotRange, SlotSet};
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
@@ -530,11 +530,7 @@ fn integer_pair(reply: &mut Reply, name: &str, value: i64) {
 // Subcommands about keys.
 
 fn in_cluster(cx: &Exec<'_>) -> Result {
-    if cx.session.sees_cluster(cx.config) {
-        Ok(())
-    } else {
-        Err(CommandError::not_a_cluster())
-    }
+    if cx.session.sees_cluster(cx.config) { Ok(()) } else { Err(CommandError::not_a_cluster()) }
 }
 
 /// CLUSTER KEYSLOT key

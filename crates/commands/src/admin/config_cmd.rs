@@ -53,7 +53,8 @@ fn set(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         return Err(CommandError::Syntax);
     }
     let arguments: Vec<&[u8]> = args.from(2).iter().collect();
-    let pairs: Vec<(&[u8], &[u8])> = arguments.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect();
+    let pairs: Vec<(&[u8], &[u8])> =
+        arguments.as_chunks::<2>().0.iter().map(|pair| (pair[0], pair[1])).collect();
     let context = SetContext { client_is_local: cx.session.is_local, loading: false, refuse_missing: true };
     let changed = cx.config.set(&pairs, context).map_err(|error| CommandError::config_set(&error))?;
     if changed.contains(config::Id::Requirepass) {

@@ -30,7 +30,7 @@ use crate::framework::{Exec, Gathered, Visit};
 use crate::state::CoreChoice;
 use datatypes::list;
 use keyspace::Entry;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 

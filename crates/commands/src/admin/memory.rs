@@ -18,13 +18,13 @@ pub(crate) mod figures;
 
 use crate::admin::totals;
 use crate::error::CommandError;
-use crate::framework::table::{at, Command, EveryCore, Flags, Run, Trait};
+use crate::framework::table::{Command, EveryCore, Flags, Run, Trait, at};
 use crate::framework::words::write_double;
 use crate::framework::{Exec, Gathered, Visit};
 use crate::spec::help;
 use crate::spec::key_flags::RO;
-use figures::{bytes, Figures};
-use resp::{parse_integer, Args, Reply};
+use figures::{Figures, bytes};
+use resp::{Args, Reply, parse_integer};
 use std::fmt::Write;
 
 type Outcome = Result<(), CommandError>;

@@ -9,9 +9,9 @@
 use crate::error::CommandError;
 use crate::framework::table::{Command, Flags, Run};
 use crate::framework::{Exec, Now};
+use crate::state::Session;
 use crate::state::secrets::is_secret;
 use crate::state::subscribers::{Kind, Subscriptions};
-use crate::state::Session;
 use resp::{Args, Reply};
 use std::sync::Arc;
 

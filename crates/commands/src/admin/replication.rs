@@ -12,13 +12,13 @@
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, Run, Trait};
 use crate::framework::words::is;
-use crate::framework::{blocking, Exec, ReplicationAction, ReplicationExec};
+use crate::framework::{Exec, ReplicationAction, ReplicationExec, blocking};
 use crate::state::facts::{FailoverState, LinkState};
-use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use rdb::FIRST_VALKEY_VERSION;
-use replication::sync::CopyFacts;
+use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use replication::Without;
-use resp::{parse_integer, Args, Reply};
+use replication::sync::CopyFacts;
+use resp::{Args, Reply, parse_integer};
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;
@@ -84,7 +84,7 @@ fn replconf(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
         match option.to_ascii_lowercase().as_slice() {
             b"listening-port" => facts.port = integer(value)?,
             b"ip-address" if value.len() > ADDRESS => {
-                return Err(CommandError::replica_address_too_long(value.len()))
+                return Err(CommandError::replica_address_too_long(value.len()));
             }
             b"ip-address" => {
                 // The address is a column of INFO.
@@ -356,7 +356,7 @@ fn failover(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::{replica, MiniNode};
+    use crate::scenario::{MiniNode, replica};
     use crate::state::facts::{LinkState, PrimaryFacts};
     use replication::ReplicationId;
 

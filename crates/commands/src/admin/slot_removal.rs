@@ -8,7 +8,7 @@ use crate::framework::control::parse_slot;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run};
 use crate::framework::{Effects, Event, Exec, Gathered, Happened, Visit};
 use cluster::ClusterError;
-use resp::{format_integer, parse_integer, Args, Reply};
+use resp::{Args, Reply, format_integer, parse_integer};
 use slot::{Slot, SlotRange, SlotSet};
 
 type Result<T = ()> = std::result::Result<T, CommandError>;

@@ -14,8 +14,8 @@ use crate::framework::control::parse_slot;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, SlotFigures, Visit};
 use crate::statistics::is_ours;
-use resp::{parse_integer, Args, Reply};
-use slot::{Slot, SLOT_COUNT};
+use resp::{Args, Reply, parse_integer};
+use slot::{SLOT_COUNT, Slot};
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 
@@ -137,11 +137,7 @@ fn finish(cx: &mut Exec<'_>, args: Args<'_>, gathered: Gathered, reply: &mut Rep
             // The sort is stable: slots with equal figures stay in their order.
             slots.sort_by(|a, b| {
                 let order = by.of(figures_of(*a)).cmp(&by.of(figures_of(*b)));
-                if descending {
-                    order.reverse()
-                } else {
-                    order
-                }
+                if descending { order.reverse() } else { order }
             });
             slots.truncate(limit);
         }

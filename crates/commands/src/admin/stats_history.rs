@@ -2,9 +2,9 @@
 //! it to the others.
 
 use crate::error::CommandError;
-use crate::framework::table::{Command, Flags, Run};
 use crate::framework::Exec;
-use resp::{parse_integer, Args, Reply};
+use crate::framework::table::{Command, Flags, Run};
+use resp::{Args, Reply, parse_integer};
 
 /// STATSHISTORY.
 pub const TABLE: &[Command] = &[Command::running("statshistory", Run::Here(stats_history))

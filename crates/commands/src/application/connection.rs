@@ -9,11 +9,11 @@
 //!    HELLO's own AUTH.
 
 use crate::error::{CommandError, Way};
-use crate::framework::table::{Categories, Command, Flags, Handler, Run, Trait};
 use crate::framework::Exec;
+use crate::framework::table::{Categories, Command, Flags, Handler, Run, Trait};
 use crate::state::acl_log::{Attempt, Refused};
-use crate::state::{hand_over, ReplyMode};
-use resp::{parse_integer, Args, Protocol, Reply};
+use crate::state::{ReplyMode, hand_over};
+use resp::{Args, Protocol, Reply, parse_integer};
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;
@@ -51,7 +51,7 @@ pub const TABLE: &[Command] = &[
 fn auth(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let (user, password) = match args.len() {
         2 if cx.config.users().default_user().takes_any_password() => {
-            return Err(CommandError::no_password_is_set())
+            return Err(CommandError::no_password_is_set());
         }
         2 => (acl::DEFAULT, args.get(1)),
         3 => (args.get(1), args.get(2)),

@@ -5,10 +5,10 @@
 
 use crate::application::scripting::{call, is_flush, kill_here, killed, read_only_call};
 use crate::error::CommandError;
-use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, ScriptCall, Trait};
 use crate::framework::Exec;
+use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, ScriptCall, Trait};
 use crate::state::functions::{Library, Named, Shared};
-use rdb::dump::{seal, COMMON_VERSION};
+use rdb::dump::{COMMON_VERSION, seal};
 use rdb::file::write_function;
 use resp::{Args, Reply};
 

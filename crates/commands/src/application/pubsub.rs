@@ -6,8 +6,8 @@
 //! PUBLISH reaches more nodes: in a cluster by the bus, outside of one the replicas, by the log.
 
 use crate::error::CommandError;
-use crate::framework::table::{at, through, Command, Flags, Handler, KeySpec, Run, Trait};
 use crate::framework::Exec;
+use crate::framework::table::{Command, Flags, Handler, KeySpec, Run, Trait, at, through};
 use crate::spec::key_flags::NOT_KEY;
 use crate::state::subscribers::{Kind, Published, Subscriptions};
 use resp::{Args, Reply};

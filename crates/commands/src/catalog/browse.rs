@@ -14,11 +14,11 @@
 
 mod value;
 
-use crate::data::scan::{collection, Filter};
+use crate::data::scan::{Filter, collection};
 use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::extension::type_name;
-use crate::framework::table::{at, Categories, Command, EveryCore, Flags, Run, Trait};
+use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait, at};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Table, Visit};
 use crate::spec::help;
@@ -27,7 +27,7 @@ use crate::state::facts::CoreFacts;
 use crate::state::key_reading::Reading;
 use config::Config;
 use keyspace::{Cursor, Entry};
-use resp::{parse_integer, Args, Protocol, Reply};
+use resp::{Args, Protocol, Reply, parse_integer};
 use slot::Slot;
 
 type Outcome = Result<(), CommandError>;

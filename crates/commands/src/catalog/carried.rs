@@ -15,7 +15,7 @@ use crate::state::subscribers::{Kind, Notice, Subscriptions};
 use crate::state::tracking::{Options, Tracker};
 use crate::state::transaction::{Transaction, Watched};
 use crate::state::{ReplyMode, Session};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use cluster::{NodeId, PlainRoute};
 use config::Config;
 use relay::{Greeting, Purpose};
@@ -247,7 +247,7 @@ impl Reader<'_> {
                     .transaction
                     .as_mut()
                     .and_then(|queued| queue(queued, value))
-                    .ok_or_else(CommandError::bad_relay_state)
+                    .ok_or_else(CommandError::bad_relay_state);
             }
             _ => {
                 let (_, kind) = TOPICS

@@ -22,7 +22,7 @@ use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Handler, Run, Trait};
 use crate::framework::{Exec, Gathered, Visit};
 use crate::state::ReplyMode;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use std::sync::Arc;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
@@ -375,7 +375,7 @@ const HELP: &[&str] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scenario::{MiniNode, CALLER};
+    use crate::scenario::{CALLER, MiniNode};
     use crate::state::subscribers::{Seat, Subscriptions};
 
     #[test]

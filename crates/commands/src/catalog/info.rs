@@ -10,20 +10,20 @@
 pub mod report;
 mod sync_commit;
 
-use crate::admin::memory::figures::{bytes, ratio, Figures};
+use crate::admin::memory::figures::{Figures, bytes, ratio};
 use crate::admin::totals::{add_core, counted_slots, leaves_out_slots};
 use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::{Exec, Gathered, Table, Visit};
+use crate::state::Session;
 use crate::state::command_log::LogKind;
 use crate::state::facts::{CoreFacts, DiskFault, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, WriteFacts};
 use crate::state::health::Verdict;
-use crate::state::Session;
 use crate::statistics::{Latencies, Totals, WaitReason};
 use config::{Config, Id};
 use keyspace::{Sizes, ValueType};
 use replication::ReplicationId;
-use report::{human, Report, Value};
+use report::{Report, Value, human};
 use resp::{Args, Reply};
 use std::collections::BTreeSet;
 

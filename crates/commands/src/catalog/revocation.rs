@@ -2,9 +2,9 @@
 //! a replica or an import.
 
 use super::acl_catalog;
+use crate::state::Session;
 use crate::state::facts::LinkClient;
 use crate::state::subscribers::Kind;
-use crate::state::Session;
 use acl::{User, UserId, Users};
 
 impl Session {

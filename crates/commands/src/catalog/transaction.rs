@@ -11,7 +11,7 @@
 
 use crate::error::{CommandError, Way};
 use crate::framework::rights::{log_denial, permit};
-use crate::framework::table::{through, Categories, Command, Flags, KeySpec, Run, Trait};
+use crate::framework::table::{Categories, Command, Flags, KeySpec, Run, Trait, through};
 use crate::framework::{ClusterExec, Exec, Table, ToCount};
 use crate::spec::key_flags::RO;
 use crate::state::transaction::{Slots, Transaction, WatchedKey};

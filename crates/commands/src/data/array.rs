@@ -18,9 +18,9 @@ mod tests;
 mod write;
 
 use crate::error::{ArrayError, CommandError};
-use crate::framework::patch::Changes;
-use crate::framework::table::{at, Categories, Command, Flags, Handler, KeySpec};
 use crate::framework::Exec;
+use crate::framework::patch::Changes;
+use crate::framework::table::{Categories, Command, Flags, Handler, KeySpec, at};
 use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use crate::state::search::series::RESULT_BYTES;
 use arrays::{Array, Item, LAST_INDEX};

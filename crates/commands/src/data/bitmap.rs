@@ -11,13 +11,13 @@
 
 use crate::data::string::{check_room, string};
 use crate::error::CommandError;
-use crate::framework::table::{at, through, Categories, Command, Flags, KeySpec};
+use crate::framework::table::{Categories, Command, Flags, KeySpec, at, through};
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, OW, RO, RW, UPDATE, VARIABLE_FLAGS};
 use datatypes::bitfield::{Field, Overflow};
 use datatypes::bits::{self, Operation};
-use keyspace::{ExpiryChange, Form, Key, NewValue, StrRef, INLINE_MAX};
-use resp::{parse_integer, Args, Reply};
+use keyspace::{ExpiryChange, Form, INLINE_MAX, Key, NewValue, StrRef};
+use resp::{Args, Reply, parse_integer};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -165,7 +165,7 @@ fn bitop(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         b"not" if args.len() == 4 => Operation::Not,
         b"not" => return Err(CommandError::not_of_several()),
         name @ (b"diff" | b"diff1" | b"andor") if args.len() == 4 => {
-            return Err(CommandError::needs_two_sources(name))
+            return Err(CommandError::needs_two_sources(name));
         }
         b"diff" => Operation::Diff,
         b"diff1" => Operation::Diff1,

@@ -19,12 +19,12 @@ use crate::framework::dump::portable::{self, Portable};
 use crate::framework::dump::value;
 use crate::framework::later::{Restored, STEPS_FROM};
 use crate::framework::rights::Call;
-use crate::framework::table::{at, Categories, Command, Flags, KeySpec, Trait};
+use crate::framework::table::{Categories, Command, Flags, KeySpec, Trait, at};
 use crate::framework::{Event, Exec, Removal, Steps};
 use crate::spec::key_flags::{ACCESS, OW, RO, RW, UPDATE};
 use keyspace::OwnedRecord;
 use rdb::file::Usage;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 type Outcome<T = ()> = Result<T, CommandError>;
 

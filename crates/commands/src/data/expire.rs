@@ -14,11 +14,11 @@
 
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
-use crate::framework::table::{at, Categories, Command, Flags, KeySpec};
+use crate::framework::table::{Categories, Command, Flags, KeySpec, at};
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, RO, RW, UPDATE};
 use keyspace::Key;
-use resp::{format_integer, parse_integer, Args, Reply};
+use resp::{Args, Reply, format_integer, parse_integer};
 
 type Outcome = Result<(), CommandError>;
 

@@ -11,12 +11,12 @@ mod search;
 mod tests;
 
 use crate::error::CommandError;
-use crate::framework::table::{at, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
+use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at};
 use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, OW, RO, RW, UPDATE};
-use datatypes::geo::{distance, format_coordinate, format_distance, Position, Unit};
-use datatypes::sorted_set::{parse_score, Added, Conditions, SortedSet, SortedSetRef};
-use resp::{format_integer, Args, Reply};
+use datatypes::geo::{Position, Unit, distance, format_coordinate, format_distance};
+use datatypes::sorted_set::{Added, Conditions, SortedSet, SortedSetRef, parse_score};
+use resp::{Args, Reply, format_integer};
 
 type Outcome = Result<(), CommandError>;
 

@@ -25,14 +25,14 @@ mod usual_order;
 use crate::data::scan::collection::{self, Options};
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
-use crate::framework::table::{at, Categories, Command, Flags, KeySpec};
+use crate::framework::table::{Categories, Command, Flags, KeySpec, at};
 use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 use datatypes::hash::{Hash, HashRef, SetExpiry};
 use datatypes::listpack::Item;
 use datatypes::{Decimal, IncrementError, LongDouble};
 use keyspace::Edit;
-use resp::{format_integer, parse_integer, Args, Reply};
+use resp::{Args, Reply, format_integer, parse_integer};
 
 type Outcome = Result<(), CommandError>;
 
@@ -139,11 +139,7 @@ pub const TABLE: &[Command] = &[
 
 /// Returns the time by which fields expire (rule 2).
 fn field_time(cx: &Exec) -> u64 {
-    if cx.keys.shows_expired() {
-        0
-    } else {
-        cx.now.unix_ms()
-    }
+    if cx.keys.shows_expired() { 0 } else { cx.now.unix_ms() }
 }
 
 /// Removes a field if it has expired and is still stored. Returns whether it did; then the caller must log that

@@ -14,7 +14,7 @@
 use crate::data::bitmap::{is_raw, overwrite};
 use crate::data::string::string;
 use crate::error::CommandError;
-use crate::framework::table::{at, through, Categories, Command, Flags, Run};
+use crate::framework::table::{Categories, Command, Flags, Run, at, through};
 use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, INSERT, RO, RW};
 use datatypes::hyperloglog::{self as hll, Encoding, Hll, HllRef, REGISTERS};

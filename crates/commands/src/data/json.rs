@@ -19,10 +19,10 @@ mod set;
 mod tests;
 
 use crate::error::CommandError;
-use crate::framework::patch::Changes;
-use crate::framework::table::{at, through, Categories, Command, Flags, Handler, KeySpec, Run};
-use crate::framework::words::is;
 use crate::framework::Exec;
+use crate::framework::patch::Changes;
+use crate::framework::table::{Categories, Command, Flags, Handler, KeySpec, Run, at, through};
+use crate::framework::words::is;
 use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use change::undo;
 use config::Announcement;
@@ -30,7 +30,7 @@ use datatypes::extension::ExtensionRef;
 use json::{Budget, Json, Origin, Path};
 use keyspace::Key;
 use replication::Product;
-use resp::{parse_integer, Args};
+use resp::{Args, parse_integer};
 
 pub use portable::KEEPS_EMPTIED;
 
@@ -114,11 +114,7 @@ fn document<'a>(cx: &'a mut Exec<'_>, key: &Key<'_>) -> Result<Option<Json<'a>>,
 
 /// Returns the budget of a command. What a primary or the AOF sends was accepted before, maybe on a document of another form.
 fn budget(is_copy: bool) -> Budget {
-    if is_copy {
-        Budget::unlimited()
-    } else {
-        Budget::limited()
-    }
+    if is_copy { Budget::unlimited() } else { Budget::limited() }
 }
 
 fn origin_of_clients(announced: Announcement) -> Origin {

@@ -13,7 +13,7 @@ use super::time_series;
 use crate::error::CommandError;
 use crate::framework::extension::type_name;
 use crate::framework::table::{
-    at, through, Categories, Command, EveryCore, Flags, Joined, KeySpec, Run, Trait,
+    Categories, Command, EveryCore, Flags, Joined, KeySpec, Run, Trait, at, through,
 };
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE};
@@ -22,7 +22,7 @@ use databases::{
     random_here, sum, swap_here,
 };
 pub(crate) use object::encoding_name;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 type Outcome = Result<(), CommandError>;
 

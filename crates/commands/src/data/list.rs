@@ -16,7 +16,7 @@ mod take;
 
 use crate::error::CommandError;
 use crate::framework::table::{
-    at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Trait,
+    Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Trait, at, through,
 };
 use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
@@ -24,7 +24,7 @@ use datatypes::collection::Large;
 use datatypes::list::{End, List, ListRef};
 use datatypes::listpack::Item;
 use keyspace::{Edit, Stored};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 type Outcome = Result<(), CommandError>;
 

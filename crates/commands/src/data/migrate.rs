@@ -14,12 +14,12 @@
 //! 4. No key is sent before the target has agreed to change its database. It would put the key into the wrong one.
 
 use crate::error::CommandError;
-use crate::framework::table::{at, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Trait};
+use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Trait, at};
 use crate::framework::{Exec, Steps};
 use crate::spec::key_flags::{ACCESS, DELETE, INCOMPLETE, RW};
-use rdb::{kind, Corrupt, Dump, Limits, FIRST_VALKEY_VERSION};
+use rdb::{Corrupt, Dump, FIRST_VALKEY_VERSION, Limits, kind};
 use resp::write_command;
-use resp::{format_integer, parse_integer, Args, Reply};
+use resp::{Args, Reply, format_integer, parse_integer};
 use std::sync::Arc;
 
 pub use crate::framework::later::Migration;
@@ -117,7 +117,7 @@ impl Migration {
                     3
                 }
                 () if is(b"keys") && !args.get(3).is_empty() => {
-                    return Err(CommandError::migrate_keys_and_key())
+                    return Err(CommandError::migrate_keys_and_key());
                 }
                 () if is(b"keys") => break,
                 () => return Err(CommandError::Syntax),

@@ -9,11 +9,11 @@
 
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
-use crate::state::pops::{Pop, Source};
 use crate::state::ReplyMode;
+use crate::state::pops::{Pop, Source};
 use datatypes::list::{End, List};
 use keyspace::{Key, ValueType};
-use resp::{format_integer, Args, Reply};
+use resp::{Args, Reply, format_integer};
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 

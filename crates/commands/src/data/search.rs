@@ -10,12 +10,12 @@ pub(super) use define::{confirm, drop_all};
 pub(super) use part::PART;
 
 use crate::error::{CommandError, Denial, Way};
-use crate::framework::rights::{log_denial, Call};
-use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::Exec;
+use crate::framework::rights::{Call, log_denial};
+use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
+use crate::state::Session;
 use crate::state::acl_log::LONGEST_NAME;
 use crate::state::search::Defined;
-use crate::state::Session;
 use config::Config;
 use resp::Args;
 use search::Family;

@@ -19,7 +19,7 @@ mod tests;
 use crate::data::scan::collection::{self, Options};
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
-use crate::framework::table::{at, through, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
+use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at, through};
 use crate::framework::{Event, Exec};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RO, RW, UPDATE};
 use datatypes::listpack::Item;

@@ -17,7 +17,7 @@ mod top_k;
 
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
-use crate::framework::table::{at, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
+use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 use sketches::{Bloom, Cuckoo};
 

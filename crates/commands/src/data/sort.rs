@@ -27,14 +27,14 @@ mod tests;
 
 use crate::error::CommandError;
 use crate::framework::rights::Call;
-use crate::framework::table::{at, Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec};
+use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at};
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, OW, RO, UPDATE};
 use datatypes::list::{End, List, ListRef};
 use datatypes::sorted_set::parse_score;
 use keyspace::{ExpiryChange, OwnedValue, ValueRef};
 use pattern::{Lookup, Pattern};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use slot::{Slot, SlotSet};
 use std::cmp::Ordering;
 use std::ops::Range;

@@ -17,15 +17,15 @@ mod options;
 
 use crate::data::expire::{expire_at, is_over};
 use crate::error::CommandError;
-use crate::framework::table::{at, through, Categories, Command, Find, Flags, Joined, KeySpec};
+use crate::framework::table::{Categories, Command, Find, Flags, Joined, KeySpec, at, through};
 use crate::framework::{Event, Exec, Removal};
 use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE, VARIABLE_FLAGS};
 use crate::state::Session;
-use datatypes::string::LcsError;
 use datatypes::IncrementError;
+use datatypes::string::LcsError;
 use keyspace::{Entry, ExpiryChange, Form, Key, NewValue, StrRef, ValueRef, ValueType};
 use options::{Expiry, KeyState, Options, Unit};
-use resp::{format_integer, parse_integer, Args, Reply};
+use resp::{Args, Reply, format_integer, parse_integer};
 
 type Outcome = Result<(), CommandError>;
 

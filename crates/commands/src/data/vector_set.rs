@@ -18,16 +18,16 @@ mod tests;
 mod write;
 
 use crate::error::{CommandError, VectorError};
-use crate::framework::patch::Changes;
-use crate::framework::table::{at, Command, Flags, KeySpec};
-use crate::framework::words::{is, write_double};
 use crate::framework::Exec;
+use crate::framework::patch::Changes;
+use crate::framework::table::{Command, Flags, KeySpec, at};
+use crate::framework::words::{is, write_double};
 use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use datatypes::extension::ExtensionRef;
 use datatypes::sorted_set::parse_score;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use std::ops::RangeInclusive;
-use vectors::set::{VectorSet, DIMENSIONS_MAX};
+use vectors::set::{DIMENSIONS_MAX, VectorSet};
 
 type Outcome = Result<(), CommandError>;
 

@@ -1,6 +1,6 @@
 //! The errors of ACL: a user lacks a right, or the command ACL is refused.
 
-use super::{first_bytes, fixed, CommandError, QUOTED};
+use super::{CommandError, QUOTED, first_bytes, fixed};
 use acl::{BadRule, Problem, Reason};
 use std::sync::Arc;
 
@@ -122,7 +122,9 @@ impl CommandError {
 
     /// ACL SAVE could not write the file.
     pub fn acl_not_saved() -> CommandError {
-        fixed("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
+        fixed(
+            "ERR There was an error trying to save the ACLs. Please check the server logs for more information",
+        )
     }
 
     /// The users stay as they are, because a file could not be read or written.
@@ -158,7 +160,9 @@ impl CommandError {
 
     /// ACL GENPASS is asked for too few or too many bits.
     pub fn bad_password_bits() -> CommandError {
-        fixed("ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
+        fixed(
+            "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096",
+        )
     }
 
     /// The system has given no random numbers for ACL GENPASS.

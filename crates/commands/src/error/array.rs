@@ -1,6 +1,6 @@
 //! The errors of the commands on arrays. The texts are those of Redis 8.8, except for those about a complex expression and a long reply.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 use arrays::grep::{BadExpression, EXPRESSION_MAX, PREDICATES_MAX};
 use std::borrow::Cow;
 
@@ -50,7 +50,9 @@ impl From<ArrayError> for CommandError {
             Count => fixed("ERR invalid COUNT"),
             Limit => fixed("ERR LIMIT must be positive"),
             LongRange(most) => made(format!("ERR range exceeds maximum of {most} items")),
-            LongReply => fixed("ERR the reply would take more than 512 MB, or more memory than the system has. Ask for fewer elements"),
+            LongReply => fixed(
+                "ERR the reply would take more than 512 MB, or more memory than the system has. Ask for fewer elements",
+            ),
             Operation => fixed("ERR unknown operation"),
             MatchWithoutValue => fixed("ERR MATCH requires a value argument"),
             ManyPredicates => made(format!("ERR too many predicates, maximum is {PREDICATES_MAX}")),

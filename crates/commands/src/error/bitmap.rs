@@ -1,6 +1,6 @@
 //! The errors of the bitmap and HyperLogLog commands, with Redis's texts.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 use datatypes::hyperloglog::{Corrupted, Fault};
 use std::borrow::Cow;
 
@@ -89,8 +89,7 @@ mod tests {
 
     #[test]
     fn texts_are_those_of_redis() {
-        let bitfield =
-            "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported \
+        let bitfield = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported \
                         but i64 is.";
         let fault = Fault::Register { register: 1, given: 2, has: 3 };
         for (error, line) in [

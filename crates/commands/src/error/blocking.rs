@@ -1,6 +1,6 @@
 //! The errors of commands that wait, with Redis's texts.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 
 impl CommandError {
     /// The timeout in seconds is not a number.

@@ -1,6 +1,6 @@
 //! The errors of DUMP, RESTORE, MIGRATE and DEBUG, with Redis's texts.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 use rdb::Corrupt;
 
 impl CommandError {

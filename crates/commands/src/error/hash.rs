@@ -1,7 +1,7 @@
 //! The errors of the hash commands, with Redis's texts. Commands that Redis 7.2 does not have use Valkey's
 //! texts.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 
 impl CommandError {
     /// The value for HINCRBY is not an integer.

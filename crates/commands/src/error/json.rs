@@ -1,6 +1,6 @@
 //! The errors of the commands on JSON documents.
 
-use super::{first_bytes, fixed, CommandError};
+use super::{CommandError, first_bytes, fixed};
 use std::borrow::Cow;
 
 /// The most bytes of a path that an error quotes.

@@ -1,6 +1,6 @@
 //! The errors of the list commands, with Redis's texts.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 
 impl CommandError {
     /// The index of LSET is beyond the ends of the list.
@@ -38,8 +38,7 @@ mod tests {
 
     #[test]
     fn texts_are_those_of_redis() {
-        let rank =
-            "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use \
+        let rank = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use \
                     negative to start from the end of the list";
         for (error, line) in [
             (CommandError::no_such_index(), "ERR index out of range"),

@@ -1,6 +1,6 @@
 //! The errors of persistence, with Redis's texts.
 
-use super::{fixed, reason, CommandError};
+use super::{CommandError, fixed, reason};
 use std::io;
 
 /// Why clients may not write: what they write could not be kept.

@@ -1,6 +1,6 @@
 //! The errors of the plain port and of RELAY.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 
 impl CommandError {
     /// A client of a plain port sends a command that is about one node.
@@ -20,7 +20,9 @@ impl CommandError {
 
     /// RELAY is sent by a user that is not that of the nodes.
     pub fn relay_of_stranger() -> CommandError {
-        fixed("NOPERM RELAY is for the user of masteruser. Without that, it is for a default user that may do everything")
+        fixed(
+            "NOPERM RELAY is for the user of masteruser. Without that, it is for a default user that may do everything",
+        )
     }
 
     /// RELAY is sent to a node that does not serve.

@@ -1,6 +1,6 @@
 //! The errors of the replication commands, with Redis's texts.
 
-use super::{first_bytes, fixed, CommandError};
+use super::{CommandError, first_bytes, fixed};
 use std::borrow::Cow;
 
 impl CommandError {

@@ -1,6 +1,6 @@
 //! The errors of CLUSTERSCAN, with Valkey's texts.
 
-use super::{first_bytes, fixed, CommandError, QUOTED};
+use super::{CommandError, QUOTED, first_bytes, fixed};
 
 impl CommandError {
     /// The cursor is not one that a node makes.

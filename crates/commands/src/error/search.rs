@@ -1,6 +1,6 @@
 //! The errors of the commands on indexes. Those of definitions and queries are in the crate `search`.
 
-use super::{first_bytes, fixed, CommandError};
+use super::{CommandError, first_bytes, fixed};
 use search::Family;
 
 /// Returns an error with the beginning of a name, as one line.
@@ -49,7 +49,9 @@ impl CommandError {
 
     /// A query needs an index whose build is paused.
     pub fn index_lacks_memory() -> CommandError {
-        fixed("OOM the index is incomplete, because it does not fit into 'maxmemory'. Raise the limit, delete keys, or drop the index")
+        fixed(
+            "OOM the index is incomplete, because it does not fit into 'maxmemory'. Raise the limit, delete keys, or drop the index",
+        )
     }
 
     /// A command on indexes in another database than 0.
@@ -78,7 +80,9 @@ impl CommandError {
     pub fn shard_refuses(node: cluster::NodeId, why: &str) -> CommandError {
         // The error for an unknown command goes on with its arguments, which are not text.
         let why = why.split(", with args").next().unwrap_or(why);
-        let text = format!("ERR node {node} refuses its part of the query. It needs a version that has this query, and to let masteruser and masterauth in with +ft._part +ft._purge ~*: {why}");
+        let text = format!(
+            "ERR node {node} refuses its part of the query. It needs a version that has this query, and to let masteruser and masterauth in with +ft._part +ft._purge ~*: {why}"
+        );
         CommandError::Bytes(text.into())
     }
 

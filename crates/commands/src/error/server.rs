@@ -1,6 +1,6 @@
 //! The errors of the connection, server and cluster commands, with Redis's texts.
 
-use super::{first_bytes, fixed, CommandError};
+use super::{CommandError, first_bytes, fixed};
 use std::borrow::Cow;
 
 pub(super) fn made(text: String) -> CommandError {
@@ -117,7 +117,9 @@ impl CommandError {
 
     /// The script to be killed came from the primary.
     pub fn script_of_primary() -> CommandError {
-        fixed("UNKILLABLE The busy script was sent by a master instance in the context of replication and cannot be killed.")
+        fixed(
+            "UNKILLABLE The busy script was sent by a master instance in the context of replication and cannot be killed.",
+        )
     }
 
     /// The script to be killed has changed keys.

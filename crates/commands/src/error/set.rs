@@ -1,6 +1,6 @@
 //! The errors of the set commands, with Redis's texts.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 
 impl CommandError {
     /// A number is not an integer, or negative (the count of SPOP and LPOP, for example).

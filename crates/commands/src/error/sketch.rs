@@ -1,8 +1,8 @@
 //! The errors of the commands on sketches. A text is that of Redis where its documentation or the tests of clients show it.
 
-use super::{fixed, CommandError};
-use sketches::chunks::BadChunk;
+use super::{CommandError, fixed};
 use sketches::Refused;
+use sketches::chunks::BadChunk;
 
 impl From<Refused> for CommandError {
     fn from(refused: Refused) -> CommandError {
@@ -18,7 +18,9 @@ impl From<Refused> for CommandError {
 impl From<BadChunk> for CommandError {
     fn from(bad: BadChunk) -> CommandError {
         match bad {
-            BadChunk::Foreign => fixed("ERR the chunk is not from Ringslot's SCANDUMP of this type. Chunks of Redis cannot be loaded"),
+            BadChunk::Foreign => fixed(
+                "ERR the chunk is not from Ringslot's SCANDUMP of this type. Chunks of Redis cannot be loaded",
+            ),
             BadChunk::Broken => fixed("ERR the chunk is damaged, or does not fit its iterator or the filter"),
             BadChunk::Refused(refused) => refused.into(),
         }

@@ -1,7 +1,7 @@
 //! The errors of CLUSTER MIGRATESLOTS and its relatives, with Valkey's texts.
 
 use super::server::{made, quoting};
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 use migration::{Operation, RangesError};
 use slot::Slot;
 

@@ -1,7 +1,7 @@
 //! The errors of CLUSTER SYNCSLOTS, with Valkey's texts, and of CLUSTER MIGRATION, with those of Redis.
 
 use super::server::{made, quoting};
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 use slot::Slot;
 use std::fmt::Display;
 

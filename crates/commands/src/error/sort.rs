@@ -1,6 +1,6 @@
 //! The errors of SORT, with Redis's texts.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 
 impl CommandError {
     /// An element, or the value that the BY pattern gives it, is not a number.
@@ -10,12 +10,16 @@ impl CommandError {
 
     /// SORT has a BY pattern that may leave the slot in a cluster.
     pub fn sort_by_in_cluster() -> CommandError {
-        fixed("ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.")
+        fixed(
+            "ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.",
+        )
     }
 
     /// SORT has a GET pattern that may leave the slot in a cluster.
     pub fn sort_get_in_cluster() -> CommandError {
-        fixed("ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.")
+        fixed(
+            "ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.",
+        )
     }
 
     /// In a script or transaction, SORT has a pattern whose keys may have moved to another node.
@@ -34,8 +38,14 @@ mod tests {
     fn texts_are_those_of_redis() {
         for (error, line) in [
             (CommandError::not_sortable(), "ERR One or more scores can't be converted into double"),
-            (CommandError::sort_by_in_cluster(), "ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."),
-            (CommandError::sort_get_in_cluster(), "ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."),
+            (
+                CommandError::sort_by_in_cluster(),
+                "ERR BY option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.",
+            ),
+            (
+                CommandError::sort_get_in_cluster(),
+                "ERR GET option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.",
+            ),
         ] {
             assert_eq!(error.to_string(), line);
         }

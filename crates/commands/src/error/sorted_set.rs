@@ -1,6 +1,6 @@
 //! The errors of the sorted set commands, with Redis's texts.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 use std::borrow::Cow;
 
 impl CommandError {

@@ -1,6 +1,6 @@
 //! The errors of DELEX, MSETEX, INCREX and the comparisons of SET, with the texts of Redis 8.
 
-use super::{fixed, CommandError};
+use super::{CommandError, fixed};
 use std::borrow::Cow;
 
 impl CommandError {

@@ -83,10 +83,7 @@ fn texts_are_those_of_redis() {
         (SlotNotServed, "CLUSTERDOWN Hash slot not served"),
         (OutOfMemory, "OOM command not allowed when used memory > 'maxmemory'."),
         (NoReplicas, "NOREPLICAS Not enough good replicas to write."),
-        (
-            MasterDown,
-            "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
-        ),
+        (MasterDown, "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."),
         (ReadOnly, "READONLY You can't write against a read only replica."),
         (Loading, "LOADING Redis is loading the dataset in memory"),
         // Errors about connections.
@@ -112,10 +109,7 @@ fn texts_are_those_of_redis() {
             "ERR AUTH <password> called without any password configured for the default user. Are you sure \
              your configuration is correct?",
         ),
-        (
-            CommandError::wrong_password(),
-            "WRONGPASS invalid username-password pair or user is disabled.",
-        ),
+        (CommandError::wrong_password(), "WRONGPASS invalid username-password pair or user is disabled."),
         (CommandError::protocol_not_integer(), "ERR Protocol version is not an integer or out of range"),
         (CommandError::unknown_protocol(), "NOPROTO unsupported protocol version"),
         (CommandError::hello_option(b"FOO"), "ERR Syntax error in HELLO option 'FOO'"),
@@ -162,7 +156,10 @@ fn texts_are_those_of_redis() {
         ),
         (CommandError::save_failed(), "ERR"),
         (CommandError::no_save(), "ERR Background saving is currently not in progress or scheduled"),
-        (CommandError::rewrite_in_progress(), "ERR Background append only file rewriting already in progress"),
+        (
+            CommandError::rewrite_in_progress(),
+            "ERR Background append only file rewriting already in progress",
+        ),
         (CommandError::shutdown_failed(), "ERR Errors trying to SHUTDOWN. Check logs."),
         (CommandError::reload_failed(), "ERR Error trying to load the RDB dump, check server logs."),
         (
@@ -180,7 +177,10 @@ fn texts_are_those_of_redis() {
             CommandError::exec_refused(&CommandError::OutOfMemory),
             "EXECABORT Transaction discarded because of: OOM command not allowed when used memory > 'maxmemory'.",
         ),
-        (CommandError::reply_too_long(), "OOM the reply would take more memory than 'maxmemory' leaves for replies"),
+        (
+            CommandError::reply_too_long(),
+            "OOM the reply would take more memory than 'maxmemory' leaves for replies",
+        ),
         (CommandError::not_in_transaction(), "ERR Command not allowed inside a transaction"),
         (CommandError::watch_in_multi(), "ERR WATCH inside MULTI is not allowed"),
         (CommandError::no_shutdown(), "ERR No shutdown in progress."),
@@ -213,7 +213,10 @@ fn texts_are_those_of_redis() {
         (CommandError::bad_slot_to_count(), "ERR Invalid slot"),
         (CommandError::bad_slot_or_count(), "ERR Invalid slot or number of keys"),
         (
-            CommandError::slots_reversed(slot::Slot::new(5).expect("a slot"), slot::Slot::new(2).expect("a slot")),
+            CommandError::slots_reversed(
+                slot::Slot::new(5).expect("a slot"),
+                slot::Slot::new(2).expect("a slot"),
+            ),
             "ERR Start slot number 5 is greater than end slot number 2",
         ),
         (CommandError::bad_slot_metric(), "ERR Unrecognized sort metric for ORDERBY."),
@@ -351,10 +354,7 @@ fn texts_of_replication_are_those_of_redis() {
 fn texts_of_streams_are_those_of_redis() {
     let (key, group) = (b"k\0x".as_slice(), b"g".as_slice());
     check(&[
-        (
-            CommandError::invalid_stream_id(),
-            "ERR Invalid stream ID specified as stream command argument",
-        ),
+        (CommandError::invalid_stream_id(), "ERR Invalid stream ID specified as stream command argument"),
         (CommandError::invalid_start(), "ERR invalid start ID for the interval"),
         (CommandError::invalid_end(), "ERR invalid end ID for the interval"),
         (CommandError::zero_id(), "ERR The ID specified in XADD must be greater than 0-0"),
@@ -437,7 +437,10 @@ fn texts_of_streams_are_those_of_redis() {
              option to create an empty stream automatically.",
         ),
         (CommandError::entries_read_negative(), "ERR value for ENTRIESREAD must be positive or -1"),
-        (CommandError::reserved_consumer(), "ERR The consumer name 'ringslot:released' is reserved for the entries that XNACK has released"),
+        (
+            CommandError::reserved_consumer(),
+            "ERR The consumer name 'ringslot:released' is reserved for the entries that XNACK has released",
+        ),
         (CommandError::bad_min_idle("XCLAIM"), "ERR Invalid min-idle-time argument for XCLAIM"),
         (CommandError::bad_claim_option("IDLE"), "ERR Invalid IDLE option argument for XCLAIM"),
         (CommandError::unknown_claim_option(b"x"), "ERR Unrecognized XCLAIM option 'x'"),

@@ -1,6 +1,6 @@
 //! Errors of client-side caching (CLIENT TRACKING and CACHING).
 
-use super::{first_bytes, fixed, CommandError};
+use super::{CommandError, first_bytes, fixed};
 use std::borrow::Cow;
 
 impl CommandError {

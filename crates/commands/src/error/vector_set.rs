@@ -1,6 +1,6 @@
 //! The errors of the commands on vector sets. The texts are those of Redis 8.8, except for those about limits.
 
-use super::{first_bytes, fixed, CommandError};
+use super::{CommandError, first_bytes, fixed};
 use std::borrow::Cow;
 use vectors::filter::{BadFilter, LENGTH_MAX, STEPS_MAX};
 

@@ -10,8 +10,8 @@
 
 use crate::error::CommandError;
 use crate::framework::Exec;
-use datatypes::sorted_set::parse_score;
 use datatypes::LongDouble;
+use datatypes::sorted_set::parse_score;
 use keyspace::{Entry, ValueRef, ValueType};
 use resp::parse_integer;
 use std::sync::Arc;

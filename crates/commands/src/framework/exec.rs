@@ -22,12 +22,12 @@
 use crate::framework::burst::Burst;
 use crate::framework::event::NOT_FOR_CACHES;
 use crate::framework::{Event, Happened, Removal};
-use crate::state::event_topics::Heard;
-use crate::state::subscribers::{Published, Push, MONITORED, TRACKED};
-use crate::state::tracking::{Changes, Prefixes};
 use crate::state::Session;
+use crate::state::event_topics::Heard;
+use crate::state::subscribers::{MONITORED, Published, Push, TRACKED};
+use crate::state::tracking::{Changes, Prefixes};
 use keyspace::{Entry, ExpiredKey, Key, Keyspace, Note, Place, View};
-use resp::{write_command, Args};
+use resp::{Args, write_command};
 use std::sync::Arc;
 
 // These types are also in the root of the crate. Other crates still import them from here.
@@ -143,11 +143,7 @@ impl Exec<'_> {
 
     /// Looks up a key and counts a hit or a miss, but does not update its access clock (TTL, TYPE, OBJECT).
     pub fn look(&mut self, key: &Key<'_>) -> Option<Entry<'_>> {
-        if self.keys.exists(key) {
-            self.keys.peek(key)
-        } else {
-            None
-        }
+        if self.keys.exists(key) { self.keys.peek(key) } else { None }
     }
 
     /// Counts `count` changes of a key, and notes the event. The command is then logged as it was sent, unless

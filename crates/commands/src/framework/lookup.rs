@@ -13,7 +13,7 @@
 //! 2. No two names in the table are equal, whatever the case of their letters.
 
 use crate::error::CommandError;
-use crate::framework::table::{takes, Command};
+use crate::framework::table::{Command, takes};
 use crate::state::session::NO_COMMAND;
 use resp::Args;
 

@@ -16,7 +16,7 @@ use crate::state::subscribers::Push;
 use crate::state::tracking::Changed;
 use config::events::{EVICTED, EXPIRED, KEY_MISS};
 use keyspace::Keyspace;
-use resp::{format_integer, Args};
+use resp::{Args, format_integer};
 use smallvec::SmallVec;
 use std::sync::Arc;
 

@@ -16,7 +16,7 @@
 //!    commands with `movablekeys` need their specifications read, or have a function that finds their keys.
 
 pub use crate::spec::flags::{Categories, Flags, KeyFlags, Trait};
-pub use crate::spec::keys::{at, through, Begin, Find, KeyRange, KeySpec, KeysNotFound};
+pub use crate::spec::keys::{Begin, Find, KeyRange, KeySpec, KeysNotFound, at, through};
 
 use crate::error::CommandError;
 use crate::framework::further::Further;
@@ -539,11 +539,7 @@ impl Command {
 /// Whether an arity allows `argc` arguments.
 #[inline]
 pub(crate) const fn takes(arity: i16, argc: usize) -> bool {
-    if arity >= 0 {
-        argc == arity as usize
-    } else {
-        argc >= arity.unsigned_abs() as usize
-    }
+    if arity >= 0 { argc == arity as usize } else { argc >= arity.unsigned_abs() as usize }
 }
 
 #[cfg(test)]

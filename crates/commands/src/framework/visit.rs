@@ -2,8 +2,8 @@
 //! works with, and what the visits add up to.
 
 use crate::framework::{Effects, Now};
-use crate::state::subscribers::Seat;
 use crate::state::Session;
+use crate::state::subscribers::Seat;
 use keyspace::View;
 use resp::Reply;
 use slot::Slot;

@@ -369,7 +369,7 @@ pub(crate) fn write_flags(reply: &mut Reply, flags: &[&str]) {
 mod tests {
     use super::*;
     use crate::framework::Table;
-    use serde_json::{json, Map, Value};
+    use serde_json::{Map, Value, json};
 
     /// Returns facts of Redis 7.2.4 about the commands that are built.
     fn facts() -> Map<String, Value> {

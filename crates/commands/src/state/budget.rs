@@ -10,16 +10,16 @@ mod holders;
 mod line;
 mod long_kinds;
 
-pub use balance::{Balance, Limits, Overdrawn, WhenFull, LITTLE, SMALL};
+pub use balance::{Balance, LITTLE, Limits, Overdrawn, SMALL, WhenFull};
 pub use holders::{Buffers, Holding};
 pub use line::{Line, Ticket};
 pub use long_kinds::LongKinds;
 
 use balance::ENDLESS;
 use holders::Holders;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicI64, AtomicU8};
-use std::sync::Arc;
 
 /// What a claim holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

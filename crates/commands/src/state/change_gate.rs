@@ -1,8 +1,8 @@
 //! Tells all threads whether clients without a password may change what a cluster shares. `acl::lockdown` decides.
 
 use crate::error::CommandError;
-use acl::lockdown::Verdict;
 use acl::UserId;
+use acl::lockdown::Verdict;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 /// The verdict in force. The default is [`Verdict::Take`].

@@ -11,8 +11,8 @@
 //!
 //! Not here: how long and how large a command is (`engine`).
 
-use crate::state::secrets::is_secret;
 use crate::state::Session;
+use crate::state::secrets::is_secret;
 use config::Config;
 use resp::Args;
 use std::collections::VecDeque;

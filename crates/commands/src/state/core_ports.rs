@@ -205,9 +205,9 @@ mod tests {
             ranges(&mut node),
             r#"[[:0 :127 ["" :17379]] [:128 :199 ["" :17380]] [:16000 :16000 ["" :17380]]]"#
         );
-        assert!(node
-            .run("CLUSTER NODES")
-            .contains(" :6379@16379 myself,master - 0 0 0 connected 0-199 16000"));
+        assert!(
+            node.run("CLUSTER NODES").contains(" :6379@16379 myself,master - 0 0 0 connected 0-199 16000")
+        );
     }
 
     #[test]

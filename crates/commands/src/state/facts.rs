@@ -36,8 +36,8 @@ pub use crate::error::DiskFault;
 
 use crate::state::core_ports::CorePorts;
 use crate::statistics::{Fullness, HotKeys, HubCounters, Latencies, SlotUses, Totals};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The version of Redis whose behaviour this node has, as files and `-v` name it. Clients are told `announce-server`.
 pub const REDIS_VERSION: &str = "7.2.4";

@@ -11,7 +11,7 @@ mod disk;
 mod verdict;
 
 pub use disk::{DiskHealth, DiskJudge, DiskSigns, DiskTrouble, FileSigns};
-pub use verdict::{Verdict, NOT_READY, READY};
+pub use verdict::{NOT_READY, READY, Verdict};
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};

@@ -2,8 +2,8 @@
 //!
 //! Whoever adds a key or asks for it has the key's slot, and slots pass between cores by messages. So relaxed counters suffice.
 
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 /// The filter has two to the power of this many counters, 256 KB. They are made with the first key.
 const BITS: u32 = 16;

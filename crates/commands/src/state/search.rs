@@ -27,7 +27,7 @@ pub use indexes::{IndexStatus, Indexes, LentIndexes, Room, Usage};
 pub use job::{Answer, Job, Step};
 pub(crate) use query::Reading;
 pub use query::{Ask, Cancel, Next, Query, Task, Told, Wave};
-pub(crate) use scope::{check_alone, has_all_slots};
 pub use scope::{Gaps, Scope};
+pub(crate) use scope::{check_alone, has_all_slots};
 pub use things::{Changes, Kind, Meaning, Thing};
 pub use waves::Owners;

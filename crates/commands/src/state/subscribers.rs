@@ -12,11 +12,11 @@
 //! nothing after the confirmation: its session knows when it unsubscribed last
 //! ([`Session::unsubscribed_at`](crate::state::Session::unsubscribed_at)), and newer pushes than that are looked at closely.
 
+use crate::state::Session;
 use crate::state::budget::{Budget, Claim, Use};
 use crate::state::core_ports::divide_move;
 use crate::state::event_topics;
 use crate::state::tracking::{Caches, Tracker};
-use crate::state::Session;
 use cluster::{ClientKind, RoutingNode, SlotMove, SlotNotice};
 use resp::{Protocol, Reply};
 use slot::SlotSet;
@@ -443,10 +443,10 @@ impl Audience {
             let made_at = self.unsubscribed.load(Ordering::Acquire);
             pushes.push(Arc::new(Push::new(to.clone(), notice, made_at)));
         };
-        if channels.count.load(Ordering::Acquire) > 0 {
-            if let Some((name, to)) = read(channels.part(channel)).get_key_value(channel) {
-                push(None, name, to);
-            }
+        if channels.count.load(Ordering::Acquire) > 0
+            && let Some((name, to)) = read(channels.part(channel)).get_key_value(channel)
+        {
+            push(None, name, to);
         }
         if !shard && self.pattern_count.load(Ordering::Acquire) > 0 {
             let mut name = None;

@@ -1,6 +1,6 @@
 //! Settings of DEBUG that hold for the whole node.
 
-use std::sync::atomic::{AtomicU32, AtomicU8, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU8, AtomicU32, Ordering::Relaxed};
 
 /// How the number of active cores is chosen (DEBUG ACTIVE-CORES).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -189,14 +189,16 @@ fn prefixes_of<'a, V>(
 ) -> impl Iterator<Item = (&'a [u8], &'a V)> {
     // All prefixes that are still to be found are prefixes of this.
     let mut rest = Some(key);
-    std::iter::from_fn(move || loop {
-        let (name, value) = all.range::<[u8], _>((Unbounded, Included(rest?))).next_back()?;
-        let common = name.iter().zip(rest?).take_while(|(one, other)| one == other).count();
-        if common == name.len() {
-            rest = common.checked_sub(1).map(|shorter| &key[..shorter]);
-            return Some((&name[..], value));
+    std::iter::from_fn(move || {
+        loop {
+            let (name, value) = all.range::<[u8], _>((Unbounded, Included(rest?))).next_back()?;
+            let common = name.iter().zip(rest?).take_while(|(one, other)| one == other).count();
+            if common == name.len() {
+                rest = common.checked_sub(1).map(|shorter| &key[..shorter]);
+                return Some((&name[..], value));
+            }
+            rest = Some(&key[..common]);
         }
-        rest = Some(&key[..common]);
     })
 }
 

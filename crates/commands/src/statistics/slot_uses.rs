@@ -1,7 +1,7 @@
 //! What the commands of each slot have used on a core, for CLUSTER SLOT-STATS.
 
 use cluster::RoutingMap;
-use slot::{Slot, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot};
 
 /// What the commands of one slot have used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

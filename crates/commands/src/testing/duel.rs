@@ -1,6 +1,6 @@
 //! Random lines that are sent to a node and to a reference server, whose replies must be equal.
 
-use super::{parse_line, shown, TestNode};
+use super::{TestNode, parse_line, shown};
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::server::Setup;

@@ -1,7 +1,7 @@
 //! `user` lines, `requirepass` and `rename-command`.
 
 use super::set;
-use crate::{secret_arguments, Config, Id, Loader, Sources};
+use crate::{Config, Id, Loader, Sources, secret_arguments};
 use acl::{Catalog, Entry, Name};
 use std::sync::LazyLock;
 

@@ -1,9 +1,9 @@
 //! Says that a cluster serves no slots or not all of them, and why.
 
 use super::problems::{self, Problem};
-use super::{waits_for, Seen};
+use super::{Seen, waits_for};
 use crate::nodes::{Health, Node};
-use crate::service::{lacks_majority, voters, Obstacle, Service, State};
+use crate::service::{Obstacle, Service, State, lacks_majority, voters};
 use slot::SLOT_COUNT;
 
 const WHOLE: &str = "the cluster";

@@ -1,10 +1,10 @@
 //! Finds nodes that refuse clients: by the error that a question gets, by `write_obstacle` in INFO, or because their counts of errors
 //! grow from look to look.
 
-use super::problems::{self, Problem, Severity, REFUSES_WRITES};
-use super::{Seen, HIGH};
+use super::problems::{self, Problem, REFUSES_WRITES, Severity};
+use super::{HIGH, Seen};
 use crate::figures::{Figures, REFUSALS};
-use crate::nodes::{Node, HOLDS_COMMANDS, TOO_MANY_CLIENTS};
+use crate::nodes::{HOLDS_COMMANDS, Node, TOO_MANY_CLIENTS};
 use std::collections::BTreeMap;
 
 /// Returns the problem of a node that gives no figures for this reason, if all its clients meet the same.

@@ -1,5 +1,5 @@
 use super::*;
-use crate::testing::{answering, text, words, Prefix};
+use crate::testing::{Prefix, answering, text, words};
 use resp::Response;
 
 /// Returns a reply to BROWSE KEYS.

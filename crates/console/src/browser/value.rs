@@ -1,9 +1,9 @@
 //! The view of one key with the beginning of its value, from BROWSE VALUE at the key's owner.
 
 use super::key::Key;
-use super::{explain, names, BrowsingRights, Owners};
+use super::{BrowsingRights, Owners, explain, names};
 use crate::nodes::Node;
-use crate::replies::{array, bytes, number, reply, Answer, Call, UNKNOWN_FORM};
+use crate::replies::{Answer, Call, UNKNOWN_FORM, array, bytes, number, reply};
 use crate::text::printable_lines;
 use resp::Response;
 use serde::Serialize;
@@ -89,7 +89,7 @@ impl Lookup {
         }
         let (mut shown, mut room) = (Vec::new(), MOST_BYTES);
         for row in array(rows)?.iter().take(MOST_ROWS) {
-            let cells = array(row)?.chunks_exact(2).take(MOST_CELLS);
+            let cells = array(row)?.as_chunks::<2>().0.iter().take(MOST_CELLS);
             shown.push(cells.map(|cell| Cell::read(cell, &mut room)).collect::<Option<_>>()?);
             if room == 0 {
                 break;
@@ -115,7 +115,7 @@ impl Cell {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{answering, words, Prefix};
+    use crate::testing::{Prefix, answering, words};
 
     fn read(kind: &str) -> Value {
         let cell = vec![Response::Text(b"<b>\n\xff".to_vec()), Response::Integer(9)];

@@ -1,7 +1,7 @@
 //! Samples: what a node has done between two readings of its counters.
 
 use crate::info::Info;
-use crate::replies::{array, array_reply, bytes, field, number, text_reply, Answer, Command};
+use crate::replies::{Answer, Command, array, array_reply, bytes, field, number, text_reply};
 use resp::Response;
 
 /// The commands by which a node tells its counters.
@@ -88,11 +88,13 @@ impl Sampler {
 fn buckets(reply: &[Response]) -> [u64; BUCKETS] {
     let mut calls = [0_u64; BUCKETS];
     let is_watching = |name: &[u8]| WATCHING.iter().any(|start| name.starts_with(start.as_bytes()));
-    for command in reply.chunks_exact(2).filter(|command| !bytes(&command[0]).is_some_and(is_watching)) {
+    for command in
+        reply.as_chunks::<2>().0.iter().filter(|command| !bytes(&command[0]).is_some_and(is_watching))
+    {
         let steps = field(&command[1], "histogram_usec").and_then(array).unwrap_or_default();
         let mut below = 0;
         for (limit_us, within) in
-            steps.chunks_exact(2).filter_map(|step| number(&step[0]).zip(number(&step[1])))
+            steps.as_chunks::<2>().0.iter().filter_map(|step| number(&step[0]).zip(number(&step[1])))
         {
             let bucket = &mut calls[(limit_us.max(1).ilog2() as usize).min(BUCKETS - 1)];
             *bucket = bucket.saturating_add(within.saturating_sub(below));

@@ -111,11 +111,7 @@ impl Bucket {
     /// Returns the number of entries.
     #[inline]
     pub(super) fn count(&self) -> usize {
-        if self.block.is_empty() {
-            0
-        } else {
-            self.short(0)
-        }
+        if self.block.is_empty() { 0 } else { self.short(0) }
     }
 
     #[inline]
@@ -157,11 +153,7 @@ impl Bucket {
 
     #[inline]
     fn end(&self, index: usize) -> usize {
-        if index + 1 == self.count() {
-            self.block.len()
-        } else {
-            self.at(index + 1)
-        }
+        if index + 1 == self.count() { self.block.len() } else { self.at(index + 1) }
     }
 
     /// Returns the bytes of entry `index`.
@@ -207,8 +199,8 @@ impl Bucket {
         }
         let wanted = u64::from(tag) * 0x0101_0101_0101_0101;
         let tags = &self.block[FRONT..FRONT + self.room()];
-        for (group, tags) in tags.chunks_exact(8).enumerate() {
-            let tags = u64::from_le_bytes(tags.try_into().expect("a chunk of eight bytes"));
+        for (group, tags) in tags.as_chunks::<8>().0.iter().enumerate() {
+            let tags = u64::from_le_bytes(*tags);
             let mut hits = zero_bytes(tags ^ wanted);
             while hits != 0 {
                 let index = group * 8 + hits.trailing_zeros() as usize / 8;
@@ -247,8 +239,8 @@ impl Bucket {
             return;
         }
         let wanted = u64::from(tag) * 0x0101_0101_0101_0101;
-        for (group, tags) in self.block[FRONT..FRONT + self.room()].chunks_exact(8).enumerate() {
-            let tags = u64::from_le_bytes(tags.try_into().expect("a chunk of eight bytes"));
+        for (group, tags) in self.block[FRONT..FRONT + self.room()].as_chunks::<8>().0.iter().enumerate() {
+            let tags = u64::from_le_bytes(*tags);
             let hits = zero_bytes(tags ^ wanted);
             if hits != 0 {
                 let index = group * 8 + hits.trailing_zeros() as usize / 8;
@@ -332,7 +324,7 @@ impl Bucket {
     /// Adds `by` to the offsets from entry `from` on. None of them comes near 64 KB: see `CROWDED`.
     fn move_offsets(&mut self, from: usize, by: isize) {
         let (count, offsets) = (self.count(), FRONT + self.room());
-        for offset in self.block[offsets + 2 * from..offsets + 2 * count].chunks_exact_mut(2) {
+        for offset in self.block[offsets + 2 * from..offsets + 2 * count].as_chunks_mut::<2>().0 {
             let moved = u16::from_le_bytes([offset[0], offset[1]]).wrapping_add(by as u16);
             offset.copy_from_slice(&moved.to_le_bytes());
         }

@@ -43,11 +43,7 @@ pub(crate) struct Longs {
 
 /// Returns the bytes before a key of this length.
 fn front_of(key: usize) -> usize {
-    if key > MOST_REHASHED {
-        18
-    } else {
-        2
-    }
+    if key > MOST_REHASHED { 18 } else { 2 }
 }
 
 fn pack(hash: u64, key: &[u8], value: &[u8]) -> Box<[u8]> {

@@ -3,7 +3,7 @@
 //! The sides are straight in a plane of longitudes and latitudes, and do not cross the antimeridian. They may cross each
 //! other: a place is inside if a line from it to the east meets an odd number of them.
 
-use super::{degrees, radians, Position};
+use super::{Position, degrees, radians};
 
 /// Returns the middle of the corners on the globe, from which the distances of a search are measured.
 pub fn middle(corners: &[Position]) -> Position {

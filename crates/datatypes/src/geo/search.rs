@@ -17,7 +17,7 @@
 //! 4. Leave out the neighbours on a side where the centre's own cell reaches beyond the box.
 
 use super::hash::{Cell, LATITUDES, MOST_STEPS};
-use super::{degrees, distance, latitude_distance, polygon, radians, Position, Unit, EARTH_RADIUS_M};
+use super::{EARTH_RADIUS_M, Position, Unit, degrees, distance, latitude_distance, polygon, radians};
 use crate::sorted_set::ScoreRange;
 
 /// Half of the equator's length in the Mercator projection.

@@ -6,7 +6,7 @@
 
 use super::expiry::Expiries;
 use super::packed::{self, Packed};
-use super::{is_expired, Hash, HashRef, LargeHash, Limits};
+use super::{Hash, HashRef, LargeHash, Limits, is_expired};
 use crate::flat;
 use crate::integer::Decimal;
 use crate::listpack::{self, Pos};

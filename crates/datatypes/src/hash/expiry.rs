@@ -3,7 +3,7 @@
 //! The order names a field by its hash, so the name is stored only once more. A hash in which no field expires has neither, and
 //! reads look at expiries only if a field has expired. So expiry costs nothing where it is not used.
 
-use crate::dict::{keyed_hash, Dict};
+use crate::dict::{Dict, keyed_hash};
 use crate::footprint::allocated;
 use crate::gather::Gathering;
 use crate::stream::{IdMap, StreamId};

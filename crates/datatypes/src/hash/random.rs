@@ -3,8 +3,8 @@
 //! A large hash draws from all its fields, and draws again if it meets an expired one. It is walked only if so few fields are
 //! left that drawing would take as long.
 
-use super::{is_expired, HashRef, LargeHash};
-use crate::dict::{below, Selection};
+use super::{HashRef, LargeHash, is_expired};
+use crate::dict::{Selection, below};
 use crate::listpack::Item;
 
 /// So many fields are listed at most, to draw from them.

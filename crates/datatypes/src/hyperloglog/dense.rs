@@ -8,10 +8,10 @@
 //!
 //! The body begins behind the header. The functions that patch a value take the whole string.
 
-use super::{Histogram, Registers, HEADER, REGISTERS};
-use crate::vector::widest;
+use super::{HEADER, Histogram, REGISTERS, Registers};
 #[cfg(target_arch = "x86_64")]
 use crate::vector::Avx2;
+use crate::vector::widest;
 
 /// The bytes of all registers.
 pub(super) const LEN: usize = REGISTERS * 6 / 8;

@@ -3,7 +3,7 @@
 //! The test is a hundredth as long as that of Redis, which stops its server for seconds: a core must not pause
 //! for more than a few milliseconds.
 
-use super::{dense, Encoding, Hll, HllRef, Registers, REGISTERS};
+use super::{Encoding, Hll, HllRef, REGISTERS, Registers, dense};
 use std::fmt;
 
 /// Rounds of random registers.

@@ -22,7 +22,7 @@
 //! 3. Runs must cover exactly the registers. (Redis before its fix of CVE-2025-32023 accepted some that
 //!    cover more.) An XZERO that is cut off by the end of the value has a zero for its second byte.
 
-use super::{Corrupted, Histogram, Registers, HEADER, REGISTERS};
+use super::{Corrupted, HEADER, Histogram, REGISTERS, Registers};
 use std::fmt::Write;
 
 const LONGEST_ZERO: usize = 64;
@@ -107,11 +107,7 @@ pub(super) fn merge_into(body: &[u8], registers: &mut Registers) -> Result<(), C
 }
 
 fn whole(covered: usize) -> Result<(), Corrupted> {
-    if covered == REGISTERS {
-        Ok(())
-    } else {
-        Err(Corrupted)
-    }
+    if covered == REGISTERS { Ok(()) } else { Err(Corrupted) }
 }
 
 pub(super) fn decoded(body: &[u8]) -> String {

@@ -3,8 +3,8 @@
 //! An element of a plain node is borrowed. One of a compressed node shares the buffer into which that node was decompressed. So a
 //! walk over a long list holds one such buffer at a time.
 
-use super::quicklist::{next_ordinal, Contents, NodeRef, Quicklist};
 use super::End;
+use super::quicklist::{Contents, NodeRef, Quicklist, next_ordinal};
 use crate::listpack::{self, Item, Listpack, Pos};
 use crate::stored::NodeBytes;
 use std::borrow::Cow;

@@ -15,7 +15,7 @@
 //! quicklist becomes a listpack at the same moment.
 
 use super::{Contents, End, Limits, NodeRef};
-use crate::footprint::{allocated, for_growth, of_vector, SPARE_PART};
+use crate::footprint::{SPARE_PART, allocated, for_growth, of_vector};
 use crate::gather::Gathering;
 use crate::listpack::{self, Encoded, Item, Listpack, Pos};
 use crate::stored::{Recoding, Storage};

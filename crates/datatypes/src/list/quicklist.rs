@@ -17,8 +17,8 @@
 
 use super::node::Node;
 use super::tree::Tree;
-use super::{equal_places, End, Limits};
-use crate::footprint::{allocated, SPARE_PART};
+use super::{End, Limits, equal_places};
+use crate::footprint::{SPARE_PART, allocated};
 use crate::gather::Gathering;
 use crate::listpack::{Item, Listpack, Pos};
 use crate::stored::{NodeBytes, Nodes, Recoding, Storage};

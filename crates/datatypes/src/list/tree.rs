@@ -18,8 +18,8 @@
 //!    into one.
 //! 3. A tree is cut in two along one path ([`Tree::split_off`]), whatever the size of the parts.
 
-use super::node::Node;
 use super::End;
+use super::node::Node;
 use crate::gather::Gathering;
 use crate::stored::{Recoding, Storage};
 use compression::{Compressor, Effort, Savings};
@@ -299,7 +299,7 @@ impl Branch {
                         At::Ordinal(ordinal) => &mut nodes[ordinal],
                         At::First => nodes.first_mut().expect(NOT_EMPTY),
                         At::Last => nodes.last_mut().expect(NOT_EMPTY),
-                    }
+                    };
                 }
                 Block::Branches(branches) => {
                     let branch;

@@ -8,8 +8,8 @@
 //!    without moving the others, as the last one can. Only functions with a `from` know of such an offset.
 
 use super::{
-    after, backlen_bytes, encode_backlen, stored_count, Listpack, Pos, COUNT_UNKNOWN, EMPTY_BYTES, END,
-    HEADER, MOST_BYTES, ONE_BYTE_BACKLEN, TAG_INT_16, TAG_INT_24, TAG_INT_32, TAG_INT_64, TAG_STRING_LONG,
+    COUNT_UNKNOWN, EMPTY_BYTES, END, HEADER, Listpack, MOST_BYTES, ONE_BYTE_BACKLEN, Pos, TAG_INT_16,
+    TAG_INT_24, TAG_INT_32, TAG_INT_64, TAG_STRING_LONG, after, backlen_bytes, encode_backlen, stored_count,
 };
 use crate::integer::parse_i64;
 

@@ -43,7 +43,10 @@ fn listpacks_are_those_of_redis() {
         let elements: Vec<&str> = elements.split_whitespace().collect();
         let expected = bytes_of(hex);
         assert_eq!(listpack_of(&elements), expected, "{elements:?}");
-        assert_eq!(elements_of(&expected), elements.iter().map(|e| e.as_bytes().to_vec()).collect::<Vec<_>>());
+        assert_eq!(
+            elements_of(&expected),
+            elements.iter().map(|e| e.as_bytes().to_vec()).collect::<Vec<_>>()
+        );
         assert!(Listpack::validate(&expected).is_some(), "{elements:?}");
     }
 }

@@ -12,9 +12,9 @@
 //! Not here: which leaf an element belongs to (`tree.rs`).
 
 use super::index::{Address, Hash, Index, Move};
-use super::leaf::{compare, Leaf, Name, MOST_INLINE, ROOM};
+use super::leaf::{Leaf, MOST_INLINE, Name, ROOM, compare};
 use super::leaves::{LeafId, Leaves};
-use crate::dict::{keyed_hash, Longs, AHEAD};
+use crate::dict::{AHEAD, Longs, keyed_hash};
 use crate::gather::Gathering;
 use std::ops::Range;
 

@@ -22,9 +22,9 @@
 //!    its turn.
 
 use super::leaves::LeafId;
+use crate::SCAN_GRAIN_BITS;
 use crate::footprint::allocated;
 use crate::gather::Gathering;
-use crate::SCAN_GRAIN_BITS;
 
 /// The bits of a hash that a cell has. With a hundred million members, every second look-up reads a record in vain.
 const HASH_BITS: u32 = 27;
@@ -267,11 +267,7 @@ impl Index {
             next = (next & !(width - 1)) + width;
             runs_left = runs_left.saturating_sub(1);
         }
-        if next >> 32 == 0 {
-            next
-        } else {
-            0
-        }
+        if next >> 32 == 0 { next } else { 0 }
     }
 
     /// Passes the places in memory to `fetch` at which look-ups of these hashes begin.
@@ -311,11 +307,7 @@ impl Index {
     fn run_of(&self, Hash(hash): Hash) -> usize {
         let mask = self.runs.next_power_of_two() - 1;
         let address = hash.reverse_bits() as usize & mask;
-        if address < self.runs {
-            address
-        } else {
-            address & (mask >> 1)
-        }
+        if address < self.runs { address } else { address & (mask >> 1) }
     }
 
     /// Returns the greatest power of two that is not above `runs`.

@@ -1,8 +1,8 @@
 //! Iteration over elements by rank, from either end.
 
+use super::SortedSetRef;
 use super::small::score_of;
 use super::tree::Cursor;
-use super::SortedSetRef;
 use crate::listpack::{Item, Listpack, Pos};
 use std::iter::FusedIterator;
 use std::ops::Range;

@@ -39,21 +39,13 @@ impl ScoreRange {
     /// Returns whether a score is not below the range.
     #[inline]
     pub fn starts_by(&self, score: f64) -> bool {
-        if self.above_min {
-            score > self.min
-        } else {
-            score >= self.min
-        }
+        if self.above_min { score > self.min } else { score >= self.min }
     }
 
     /// Returns whether a score is not above the range.
     #[inline]
     pub fn ends_after(&self, score: f64) -> bool {
-        if self.below_max {
-            score < self.max
-        } else {
-            score <= self.max
-        }
+        if self.below_max { score < self.max } else { score <= self.max }
     }
 
     /// Returns whether a score is in the range.

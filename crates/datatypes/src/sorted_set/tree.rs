@@ -21,7 +21,7 @@
 
 use super::elements::{Elements, New};
 use super::index::Address;
-use super::leaf::{compare, Leaf, ROOM};
+use super::leaf::{Leaf, ROOM, compare};
 use super::leaves::LeafId;
 use crate::gather::Gathering;
 use std::ops::Range;
@@ -699,7 +699,9 @@ impl Inner {
                         assert!(compare(elements.get(leaf, index - 1), elements.get(leaf, index)).is_lt());
                     }
                     assert!(low.is_none_or(|low| compare(low, elements.get(leaf, 0)).is_le()));
-                    assert!(high.is_none_or(|high| compare(elements.get(leaf, leaf.len() - 1), high).is_lt()));
+                    assert!(
+                        high.is_none_or(|high| compare(elements.get(leaf, leaf.len() - 1), high).is_lt())
+                    );
                     depths.push(1);
                 }
             }

@@ -16,8 +16,8 @@
 //!
 //! Redis 7.2.4 counts trimmed entries as lag; later releases follow rule 2.
 
-use super::id::{NewId, StreamId};
 use super::AddError;
+use super::id::{NewId, StreamId};
 
 /// The counters of a stream.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -18,11 +18,11 @@
 //!
 //! Not here: waiting for new entries.
 
+use super::StreamLarge;
 use super::group::{ConsumerId, Delivery, Pending};
 use super::id::StreamId;
 use super::node::Entry;
 use super::range::Entries;
-use super::StreamLarge;
 
 /// The result of reading new entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -296,11 +296,7 @@ impl Node {
 }
 
 fn pieces(fields: usize, same: bool) -> usize {
-    if same {
-        FIXED_PIECES + fields
-    } else {
-        FIXED_PIECES + 1 + 2 * fields
-    }
+    if same { FIXED_PIECES + fields } else { FIXED_PIECES + 1 + 2 * fields }
 }
 
 fn skip(items: &mut Iter<'_>, count: usize) -> Option<()> {

@@ -5,9 +5,9 @@
 //! 3. ACKED passes over entries to which a group refers, so it may leave holes. As in Redis, these do not count as deleted
 //!    entries, and the lag of groups stays known: no group has them ahead.
 
+use super::StreamLarge;
 use super::id::StreamId;
 use super::trim::{Trim, Trimmed};
-use super::StreamLarge;
 
 impl StreamLarge {
     /// Returns whether a group refers to the entry with this id.

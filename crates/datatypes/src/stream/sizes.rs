@@ -1,8 +1,8 @@
 //! What the nodes of a stream take, and their compression.
 
+use super::StreamLarge;
 use super::id::StreamId;
 use super::node::Node;
-use super::StreamLarge;
 use crate::stored::{Nodes, Recoding, Storage};
 use compression::{Compressor, Savings};
 

@@ -112,7 +112,7 @@ impl StreamLarge {
                 Trim::MaxLen(most) => len - node.live() >= most,
                 // If the next node begins at or below the bound, all entries of this one are below it.
                 Trim::MinId(least) => {
-                    nodes.peek().is_some_and(|(&next, _)| next <= least)
+                    nodes.peek().is_some_and(|&(&next, _)| next <= least)
                         || NodeView::new(master, &node.bytes()).last().is_none_or(|last| last.id < least)
                 }
             };

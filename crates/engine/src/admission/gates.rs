@@ -1,8 +1,8 @@
 //! The gates: reasons in the state of a node to refuse a command, or to let it wait.
 
 use super::{Caller, HeldWrites, KeysAre, Request, Shut};
-use crate::shown::has_data;
 use crate::Engine;
+use crate::shown::has_data;
 use commands::budget::Overdrawn;
 use commands::facts::{DiskFault, FailoverState};
 use commands::statistics::WaitReason;
@@ -248,11 +248,11 @@ impl Engine {
         let (gates, writes) = (&self.gates, flags.has(Flags::WRITE));
         let error = match gate {
             Gate::Plain if session.is_plain && gates.plain != PlainGate::Open => {
-                return Err(Shut::Waits(WaitReason::Failover))
+                return Err(Shut::Waits(WaitReason::Failover));
             }
             // Another core may have sent this client away already.
             Gate::Plain if gates.plain == PlainGate::Pause && row.has(Trait::BringsClient) => {
-                return Err(Shut::Waits(WaitReason::Failover))
+                return Err(Shut::Waits(WaitReason::Failover));
             }
             Gate::ClusterMode
                 if matches!(row.run, Run::Cluster(_))
@@ -262,7 +262,7 @@ impl Engine {
             }
             Gate::Slots => return Ok(self.check_slots(session, request)?),
             Gate::MovingKeys if request.keys == KeysAre::Here => {
-                return Ok(self.look_for_keys(session, request)?)
+                return Ok(self.look_for_keys(session, request)?);
             }
             Gate::Redirect if gates.redirects && session.follows_redirects => {
                 let mut writes = writes;
@@ -310,7 +310,7 @@ impl Engine {
                 match gates.loading {
                     // A command of the order cannot wait for the end of a load.
                     Loading::Since(_) if !matches!(caller, Caller::Share) => {
-                        return Err(Shut::Waits(WaitReason::Loading))
+                        return Err(Shut::Waits(WaitReason::Loading));
                     }
                     _ => CommandError::Loading,
                 }

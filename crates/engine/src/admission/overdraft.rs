@@ -6,8 +6,8 @@
 //!    command on an empty key keeps its timeout, and the pop of a small job from a large queue is far smaller.
 
 use super::{Caller, KeysAre, Request};
-use crate::long_replies::is_long_part;
 use crate::Engine;
+use crate::long_replies::is_long_part;
 use commands::budget::Overdrawn;
 use commands::{Command, Run, RunsAt, Session};
 use resp::{Args, Mark, Reply};

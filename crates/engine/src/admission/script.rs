@@ -2,10 +2,10 @@
 
 use super::gates::{Gate, Gates, SyncGate};
 use super::{Caller, Request};
-use crate::script::is_callable;
 use crate::Engine;
+use crate::script::is_callable;
 use commands::table::{Flags, ScriptCall};
-use commands::{script_name, Command, CommandError, Run, Session};
+use commands::{Command, CommandError, Run, Session, script_name};
 use resp::Args;
 use slot::Slot;
 
@@ -108,20 +108,20 @@ impl Engine {
                 "ERR Script attempted to access keys that do not hash to the same slot"
             }
             Gate::ScriptSlot if rights.is_on_trial && slot.is_some() && slot != rights.named_slot => {
-                return Err(CommandError::needs_one_shard("a key outside of the slot of the script's KEYS"))
+                return Err(CommandError::needs_one_shard("a key outside of the slot of the script's KEYS"));
             }
             Gate::ScriptSlot
                 if self.gates.slots_held
                     && (may_write || self.holds_reads())
                     && self.reaches_held_slot(request, rights) =>
             {
-                return Err(worded(CommandError::TryAgain))
+                return Err(worded(CommandError::TryAgain));
             }
             Gate::ScriptSlot
                 if (self.gates.slots_held || self.gates.sync != SyncGate::Open)
                     && self.shows_leaving_keys(request) =>
             {
-                return Err(worded(CommandError::TryAgain))
+                return Err(worded(CommandError::TryAgain));
             }
             _ => return Ok(()),
         };

@@ -1,12 +1,12 @@
 //! The beginning of a script: finds and compiles it, checks that it may run, and gives it its session and arguments.
 
-use super::{name_of, CoreState, Mode, Next, Running, Scripts, Why};
+use super::{CoreState, Mode, Next, Running, Scripts, Why, name_of};
 use crate::admission::ScriptRights;
 use crate::confined::is_confined;
 use crate::{Engine, How};
 use commands::scripting::count_keys;
 use commands::table::{Flags, ScriptCall};
-use commands::{script_name, Command, CommandError, Run, Session};
+use commands::{Command, CommandError, Run, Session, script_name};
 use resp::{Args, Reply};
 use script::{Scripting, Sha};
 
@@ -61,7 +61,7 @@ impl Engine {
         let mut keeps_state = false;
         let (sha, flags) = match call {
             ScriptCall::ListLibraries => {
-                return self.list_libraries(scripting, args, reply).map(|()| Begun::Nothing)
+                return self.list_libraries(scripting, args, reply).map(|()| Begun::Nothing);
             }
             ScriptCall::LoadLibrary | ScriptCall::RestoreLibraries => {
                 match call {

@@ -1,7 +1,7 @@
 //! One step of a script: resumes Lua again and again, and answers what the script asks for.
 
-use super::call::{permission, Stop};
-use super::{Mode, ScriptStop, Why, MOST_LINES};
+use super::call::{Stop, permission};
+use super::{MOST_LINES, Mode, ScriptStop, Why};
 use crate::Engine;
 use commands::{Gathered, Now, Session};
 use resp::{Args, OwnedBatch, Protocol, Reply};

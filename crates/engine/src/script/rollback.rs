@@ -5,9 +5,9 @@
 
 use super::call::may_change;
 use super::resume::end_at_once;
-use super::{name_of, Running, Undo, Why};
+use super::{Running, Undo, Why, name_of};
 use crate::Engine;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use commands::patch::Call;
 use commands::{Command, Run, Session, Told};
 use keyspace::ExpiredKey;

@@ -7,8 +7,8 @@
 //! 4. A library keeps its variables until it is itself replaced or deleted.
 
 use super::lua::server_of;
-use crate::functions::{follow_libraries, retain_libraries};
 use crate::Engine;
+use crate::functions::{follow_libraries, retain_libraries};
 use commands::CommandError;
 use config::Announcement;
 use script::Scripting;

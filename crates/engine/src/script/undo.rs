@@ -8,7 +8,7 @@
 //! all later ones, too. This is done only where a script may have to begin again. Clients that watch such a key
 //! hear of its changes when the script has ended.
 
-use super::reaching::{Why, MOST};
+use super::reaching::{MOST, Why};
 use commands::patch::{Call, Patch};
 use commands::table::Trait;
 use commands::{Command, TypeLimits};

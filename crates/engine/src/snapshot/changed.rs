@@ -4,7 +4,7 @@
 //! each slot one table by the hash that the key has anyway, and one buffer with the keys.
 
 use keyspace::Key;
-use slot::{Slot, SLOTS_IN_A_ROW as ROW};
+use slot::{SLOTS_IN_A_ROW as ROW, Slot};
 
 /// How many places a new table has.
 const FIRST_PLACES: usize = 8;

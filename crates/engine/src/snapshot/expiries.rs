@@ -31,11 +31,7 @@ impl Expiries {
     /// Returns the bytes that a slice may log for a snapshot of this format, whose replicas read the log as well or do not.
     pub fn allowance(format: SnapshotFormat, is_log_read: bool) -> usize {
         let has_no_room = matches!(format, SnapshotFormat::Rdb(version) if version < rdb::file::FIELD_EXPIRY);
-        if is_log_read && has_no_room {
-            MOST
-        } else {
-            0
-        }
+        if is_log_read && has_no_room { MOST } else { 0 }
     }
 
     /// Adds the allowance of a slice that has come.

@@ -2,11 +2,11 @@
 //!
 //! All slices of a core write here, so a core has one buffer however many slices it holds. Databases have the numbers of the cut.
 
+use super::SnapshotWork;
 use super::databases::Databases;
 use super::expiries::Expiries;
 use super::writer::{EntryWriter, SnapshotFormat};
-use super::SnapshotWork;
-use super::{SnapshotPart, SnapshotState, HUGE, PART, WALKED};
+use super::{HUGE, PART, SnapshotPart, SnapshotState, WALKED};
 use crate::{Hold, Reading};
 use commands::dump::value::{to_write, usage};
 use commands::facts::Scale;

@@ -7,8 +7,8 @@
 //!
 //! The table that takes the place of a removed one has only keys that were made after the cut.
 
-use super::{Snapshot, SnapshotWork, Snapshots, MOST_AHEAD};
-use canary::{is_planted, Bug};
+use super::{MOST_AHEAD, Snapshot, SnapshotWork, Snapshots};
+use canary::{Bug, is_planted};
 use keyspace::{Key, RemovedKey};
 
 impl SnapshotWork<'_> {

@@ -1,10 +1,10 @@
 //! Which keys of one slice a snapshot still lacks. This state moves with the slice. Databases have the numbers of the cut.
 
+use super::HugeKeys;
 use super::changed::{Changed, Keys};
 use super::output::Output;
-use super::HugeKeys;
 use keyspace::{Cursor, Key, Keyspace, Place, RemovedTable};
-use slot::{Slot, SlotSet, SLOTS};
+use slot::{SLOTS, Slot, SlotSet};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 

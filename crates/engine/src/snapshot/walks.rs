@@ -1,10 +1,10 @@
 //! The unfinished walks of the slices that a core holds. The core goes through one slice after the other.
 
+use super::SnapshotTally;
 use super::output::Output;
 use super::walk::Walk;
-use super::SnapshotTally;
 use keyspace::{Keyspace, RemovedTable};
-use slot::{home_of, ones, Slot};
+use slot::{Slot, home_of, ones};
 
 /// The walks of a core.
 pub(super) struct Walks {

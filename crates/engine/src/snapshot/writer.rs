@@ -1,8 +1,8 @@
 //! Writing entries in the format that the receiver of a snapshot reads.
 
 use commands::dump::replay::CommandWriter;
-use rdb::file::Usage;
 use rdb::ValueRef;
+use rdb::file::Usage;
 
 /// The format of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use super::functions::size;
 use super::pattern::Mode;
 use super::select::Search;
 use super::syntax::{Expression, Relation, Segment};
-use crate::compare::{equal, order, Numbers};
+use crate::compare::{Numbers, equal, order};
 use crate::write::Dispute;
 use crate::{Error, Json, Number};
 use smallvec::SmallVec;

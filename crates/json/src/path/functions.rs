@@ -1,8 +1,8 @@
 //! The functions of expressions. One that gets the wrong number or type of arguments gives nothing.
 
-use super::evaluate::{any, only_number, Item, Items};
+use super::evaluate::{Item, Items, any, only_number};
 use super::pattern::Mode;
-use super::select::{element, Search};
+use super::select::{Search, element};
 use super::syntax::{Expression, Relation, Segment};
 use crate::{Arithmetic, Budget, Error, Json, Number};
 use smallvec::SmallVec;
@@ -250,7 +250,7 @@ impl Aggregate {
             Aggregate::Min => return numbers.iter().copied().min_by(|a, b| a.compare(*b)),
             Aggregate::Max => return numbers.iter().copied().max_by(|a, b| a.compare(*b)),
             Aggregate::Sum => {
-                return rest.iter().try_fold(*first, |sum, next| Arithmetic::Add.of(sum, *next).ok())
+                return rest.iter().try_fold(*first, |sum, next| Arithmetic::Add.of(sum, *next).ok());
             }
             Aggregate::Average => mean,
             Aggregate::Deviation => (floats().map(|float| (float - mean) * (float - mean)).sum::<f64>()

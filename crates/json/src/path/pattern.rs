@@ -3,7 +3,7 @@
 //! A search takes at most the size of its pattern times the length of its text. That is paid for before it begins, and so is
 //! compiling, once for all documents of a command. An invalid pattern matches nothing.
 
-use crate::{limits, Budget, Error, Json};
+use crate::{Budget, Error, Json, limits};
 use regex_automata::nfa::thompson::pikevm::{Cache, PikeVM};
 use regex_automata::nfa::thompson::{Compiler, Config, WhichCaptures};
 use regex_syntax::hir::{Hir, HirKind, Look};

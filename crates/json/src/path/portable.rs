@@ -1,7 +1,7 @@
 //! What the text of a path alone tells about how RedisJSON reads it. `select.rs` and `evaluate.rs` find what depends on the document.
 
-use super::syntax::{Segment, Selector};
 use super::Path;
+use super::syntax::{Segment, Selector};
 use crate::text;
 
 impl Path<'_> {

@@ -1,8 +1,8 @@
 //! Parses the segments of a path. `expression.rs` parses what stands in filters.
 
-use super::syntax::{Expression, Segment, Segments, Selector};
 use super::Path;
-use crate::{limits, text, Error};
+use super::syntax::{Expression, Segment, Segments, Selector};
+use crate::{Error, limits, text};
 use std::borrow::Cow;
 
 /// A place in the text of a path, which is UTF-8.

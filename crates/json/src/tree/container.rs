@@ -6,7 +6,7 @@
 
 use super::names::Names;
 use super::piece::{Piece, RUN_MAX};
-use super::{Node, Part, ITEM_MAX};
+use super::{ITEM_MAX, Node, Part};
 use crate::edit::Change;
 use crate::text::{name_of, split_item};
 use crate::{Child, Json};
@@ -51,11 +51,7 @@ impl Container {
     }
 
     pub fn brackets(&self) -> &'static [u8; 2] {
-        if self.is_object {
-            b"{}"
-        } else {
-            b"[]"
-        }
+        if self.is_object { b"{}" } else { b"[]" }
     }
 
     pub fn len(&self) -> usize {
@@ -331,10 +327,10 @@ impl Container {
     }
 
     fn split_if_long(&mut self, piece: usize) {
-        if let Piece::Run(run) = &self.pieces[piece] {
-            if let Some(middle) = run.middle() {
-                self.split(piece, middle);
-            }
+        if let Piece::Run(run) = &self.pieces[piece]
+            && let Some(middle) = run.middle()
+        {
+            self.split(piece, middle);
         }
     }
 

@@ -32,7 +32,7 @@ impl Names {
     }
 
     /// Returns the indexes of the pieces that may have this name.
-    pub fn pieces(&self, name: &[u8]) -> impl Iterator<Item = usize> + '_ {
+    pub fn pieces(&self, name: &[u8]) -> impl Iterator<Item = usize> + use<'_> {
         let hash = secret_hash(name);
         let entries = self.entries.range((hash, 0)..).take_while(move |(key, _)| key.0 == hash);
         entries.map(|(&(_, id), _)| self.places[id as usize] as usize)

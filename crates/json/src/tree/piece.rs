@@ -2,7 +2,7 @@
 //!
 //! In a piece, a comma stands before every item. The container leaves out the first one when it is printed.
 
-use super::{Node, ITEM_MAX};
+use super::{ITEM_MAX, Node};
 use crate::text::{self, has_name, name_of, split_item};
 use crate::{Child, Json};
 use datatypes::footprint::{allocated, of_vector};

@@ -1,8 +1,8 @@
 //! JSON Merge Patch (RFC 7396), as edits of the members that the patch names.
 
-use super::{removal, Planner};
+use super::{Planner, removal};
 use crate::edit::{Change, Place};
-use crate::{text, Error, Fragment, Json, Type};
+use crate::{Error, Fragment, Json, Type, text};
 use std::borrow::Cow;
 
 impl<'w> Planner<'w, '_> {

@@ -80,11 +80,7 @@ fn id_of(db: u16, place: Place) -> u64 {
 
 #[inline]
 fn bytes_of(record: Record) -> usize {
-    if record.is_boxed() {
-        record.entry().memory()
-    } else {
-        record.size()
-    }
+    if record.is_boxed() { record.entry().memory() } else { record.size() }
 }
 
 /// Returns how many traces there may be beside keys with so many bytes.

@@ -12,7 +12,7 @@
 //!
 //! Where there is little evidence, the rate is a guess that falls with age and grows with use. So ages that no key has reached are tried.
 
-use super::uses::{Uses, CLASSES};
+use super::uses::{CLASSES, Uses};
 
 /// Ages are counted in so many ranges: two for each power of two.
 const AGES: usize = 32;

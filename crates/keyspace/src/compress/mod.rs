@@ -18,7 +18,7 @@ mod tests;
 mod walk;
 
 use crate::keyspace::Keyspace;
-use crate::place::{hash, Place};
+use crate::place::{Place, hash};
 use crate::record::{Draft, Record, Tag};
 use crate::value::{NewValue, ValueType};
 use compression::{Compressor, Effort, Learner, Policy, Room, Settings, State, Training, Verdict};

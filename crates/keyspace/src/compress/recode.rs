@@ -2,11 +2,11 @@
 
 #![allow(unsafe_code)]
 
-use super::{shape_of, Compression};
+use super::{Compression, shape_of};
 use crate::keyspace::Keyspace;
 use crate::place::Place;
 use crate::record::{Boxed, Draft, Header, Record, Tag};
-use crate::value::{NewValue, ValueRef, INLINE_MAX};
+use crate::value::{INLINE_MAX, NewValue, ValueRef};
 use compression::{Dictionary, DictionaryId, Seen, State, Verdict};
 use datatypes::stored::{Nodes, Recoding};
 use slot::Slot;

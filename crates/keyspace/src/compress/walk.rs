@@ -8,7 +8,7 @@
 use super::shape_of;
 use crate::cursor::{Cursor, PREFIX_BITS};
 use crate::keyspace::Keyspace;
-use crate::place::{hash, Place};
+use crate::place::{Place, hash};
 use crate::record::{Record, Tag};
 use crate::value::INLINE_MAX;
 use compression::{DictionaryId, Pace, Room, Sampling, Seen, State, Verdict};

@@ -7,8 +7,8 @@
 //! 2. Only a long round is followed by a rest. The rest ends when a key gets an expiry, or when more keys may go.
 //! 3. One step finds no key twice.
 
-use super::sample::{count_in, counts_of, sift, Candidate, KEYS, MOST_STEPS};
 use super::Victims;
+use super::sample::{Candidate, KEYS, MOST_STEPS, count_in, counts_of, sift};
 use crate::database::GROUP;
 use crate::keyspace::Keyspace;
 use slot::Slot;

@@ -10,15 +10,15 @@
 //! 1. The rarest list decides the work, wherever it stands.
 //! 2. With lists, no key comes twice, even if its labels change between two steps.
 
-use super::{labels_of, Labelled, SlotLabels, Term};
+use super::{Labelled, SlotLabels, Term, labels_of};
 use crate::database::GROUP;
 use crate::entry::Entry;
 use crate::keyspace::Keyspace;
-use crate::place::{hash, Place};
+use crate::place::{Place, hash};
 use slot::Slot;
 use std::cmp::Reverse;
-use std::collections::binary_heap::{BinaryHeap, PeekMut};
 use std::collections::BTreeSet;
+use std::collections::binary_heap::{BinaryHeap, PeekMut};
 use std::ops::Bound;
 
 /// A list with more terms is not compared with the summaries of slots, because a look at their entries costs less.

@@ -17,8 +17,8 @@
 mod invariants;
 
 use super::take_chunk;
-use crate::chunk::{give_pages_back, keep_small, system_page, Chunk, CHUNK};
-use std::ptr::{null_mut, NonNull};
+use crate::chunk::{CHUNK, Chunk, give_pages_back, keep_small, system_page};
+use std::ptr::{NonNull, null_mut};
 
 /// Bytes of a granule of the tables' heap. A granule is the unit of block sizes.
 pub(crate) const GRANULE: usize = 64;
@@ -98,11 +98,7 @@ pub(crate) struct Heap {
 unsafe impl Send for Heap {}
 
 fn bin_of(granules: usize) -> usize {
-    if granules <= EXACT {
-        granules
-    } else {
-        EXACT + granules.ilog2() as usize - EXACT.ilog2() as usize + 1
-    }
+    if granules <= EXACT { granules } else { EXACT + granules.ilog2() as usize - EXACT.ilog2() as usize + 1 }
 }
 
 #[inline]
@@ -293,13 +289,13 @@ impl Heap {
             }
             (*head).live -= size as u32;
             (*block).used = false;
-            if let Some(after) = next_block(block, granule) {
-                if !(*after).used {
-                    if !evacuating {
-                        self.unbin(after);
-                    }
-                    (*block).size += (*after).size;
+            if let Some(after) = next_block(block, granule)
+                && !(*after).used
+            {
+                if !evacuating {
+                    self.unbin(after);
                 }
+                (*block).size += (*after).size;
             }
             if (*block).prev_size != 0 {
                 let before =
@@ -438,8 +434,8 @@ impl Drop for Heap {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::memory::tests::xorshift;
     use crate::memory::Memory;
+    use crate::memory::tests::xorshift;
 
     #[test]
     fn heap_blocks_do_not_overlap_and_join_when_freed() {

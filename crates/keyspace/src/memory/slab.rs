@@ -22,8 +22,8 @@
 mod invariants;
 
 use super::take_chunk;
-use crate::chunk::{give_pages_back, keep_small, system_page, Chunk, CHUNK};
-use std::ptr::{null_mut, NonNull};
+use crate::chunk::{CHUNK, Chunk, give_pages_back, keep_small, system_page};
+use std::ptr::{NonNull, null_mut};
 
 /// The largest record that lives in the slab, in bytes.
 pub(crate) const MAX_SLAB: usize = 512;
@@ -498,8 +498,8 @@ impl Drop for Slab {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::memory::tests::xorshift;
     use crate::memory::Memory;
+    use crate::memory::tests::xorshift;
 
     #[test]
     fn records_do_not_overlap_and_pages_are_used_again() {
@@ -533,12 +533,14 @@ mod tests {
             unsafe { memory.free_record(block, size) };
         }
         assert_eq!(memory.usage().used, 0);
-        assert!(memory
-            .arena(0)
-            .slab
-            .chunks
-            .iter()
-            .flatten()
-            .all(|chunk| chunk.free.count_ones() as usize + CLASSES >= PAGES));
+        assert!(
+            memory
+                .arena(0)
+                .slab
+                .chunks
+                .iter()
+                .flatten()
+                .all(|chunk| chunk.free.count_ones() as usize + CLASSES >= PAGES)
+        );
     }
 }

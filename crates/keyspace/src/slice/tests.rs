@@ -1,4 +1,4 @@
-use crate::tests::{insert, many, Cores};
+use crate::tests::{Cores, insert, many};
 use crate::{Change, Key, Keyspace, Mark};
 use slot::{home_of, slot_of};
 

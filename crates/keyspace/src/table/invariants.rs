@@ -1,7 +1,7 @@
 //! The check of a table's invariants.
 
-use super::segment::{tag_of, Segment, MOST_GRANULES};
-use super::{target, Node, Rehash, Table, Target, MOST_BITS, MOST_DEPTH};
+use super::segment::{MOST_GRANULES, Segment, tag_of};
+use super::{MOST_BITS, MOST_DEPTH, Node, Rehash, Table, Target, target};
 use crate::memory::GRANULE;
 use crate::record::Record;
 use std::ops::Range;

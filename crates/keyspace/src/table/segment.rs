@@ -18,7 +18,7 @@
 #![allow(unsafe_code)]
 
 use super::relocate_block;
-use crate::memory::{Memory, GRANULE};
+use crate::memory::{GRANULE, Memory};
 use crate::record::Record;
 use std::ptr::NonNull;
 
@@ -45,11 +45,7 @@ fn homes_of(total: usize) -> usize {
 /// Returns how many keys a segment of so many granules may hold.
 pub(super) fn limit_of(granules: usize) -> usize {
     let total = entries_of(granules);
-    if granules <= 2 {
-        total - 2
-    } else {
-        homes_of(total) * 9 / 10
-    }
+    if granules <= 2 { total - 2 } else { homes_of(total) * 9 / 10 }
 }
 
 /// Returns the size of the smallest segment that has room for so many keys and a tenth more.

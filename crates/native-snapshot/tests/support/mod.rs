@@ -8,8 +8,8 @@ mod values;
 
 use datatypes::stream::{Stream, StreamId};
 use native_snapshot::{Corrupt, EntryReader, EntryWriter, Facts, FileReader, FileWriter, Piece};
-use rdb::file::Usage;
 use rdb::Value;
+use rdb::file::Usage;
 pub use values::limits;
 
 /// A key to be written.

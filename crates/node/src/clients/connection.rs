@@ -346,7 +346,7 @@ impl Connection {
         let may_go_on = self.has_read_enough();
         match std::mem::take(&mut self.whereabouts) {
             Whereabouts::Deferred(deferred) if deferred.needs == 0 && may_go_on => {
-                return Some(deferred.commands)
+                return Some(deferred.commands);
             }
             other => self.whereabouts = other,
         }

@@ -12,8 +12,9 @@
 //!
 //! A client that has gone altogether looks the same until the first reply to it fails. Then `Core::handle_closed` is called.
 
+use crate::TICK_MS;
 use crate::clients::agenda::Agenda;
-use crate::clients::connection::{select, Connection, Connections, Whereabouts};
+use crate::clients::connection::{Connection, Connections, Whereabouts, select};
 use crate::clients::stage::Stage;
 use crate::ids::ConnId;
 use crate::message::Batch;
@@ -21,7 +22,6 @@ use crate::outbox::Outbox;
 use crate::output::Output;
 use crate::replication::hand_over::{end_of_wait, is_blocked};
 use crate::waits::{Parked, Queue};
-use crate::TICK_MS;
 use cluster::LogLevel;
 use engine::Engine;
 use std::collections::VecDeque;

@@ -2,9 +2,9 @@
 
 use crate::clients::connection::{Connection, Connections, Whereabouts};
 use crate::ids::ConnId;
+use commands::Now;
 use commands::exec::{ClientRow, ClientTraffic, Clients};
 use commands::subscribers::Seat;
-use commands::Now;
 use engine::Pause;
 use relay::BuildIdHasher;
 use std::cell::Cell;

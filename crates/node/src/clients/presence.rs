@@ -17,8 +17,8 @@ use crate::message::{Batch, Work};
 use commands::table::Flags;
 use commands::{Now, Table};
 use std::cmp::Reverse;
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
 
 /// After so many milliseconds, a client that has closed is taken to have given up its pop.
 const PATIENCE_MS: u64 = 1_000;

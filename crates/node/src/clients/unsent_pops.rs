@@ -16,8 +16,8 @@ use crate::message::Batch;
 use crate::outbox::Outbox;
 use crate::replication::errand::Errand;
 use cluster::LogLevel;
-use commands::pops::Pops;
 use commands::Session;
+use commands::pops::Pops;
 use engine::Engine;
 
 /// A client that will read closes within so many microseconds of its last command, as `nc` does.
@@ -74,7 +74,7 @@ impl Connection {
     }
 
     /// Returns the batches that put back the pops of a connection that ends on this core.
-    pub(crate) fn take_put_backs(&mut self, core: u8) -> impl Iterator<Item = Box<Batch>> {
+    pub(crate) fn take_put_backs(&mut self, core: u8) -> impl Iterator<Item = Box<Batch>> + use<> {
         self.held_pops.pops.append(&mut self.session.pops);
         let has_pops = !self.held_pops.pops.is_empty();
         let all = has_pops.then(|| std::mem::take(&mut self.held_pops.pops).into_put_backs());

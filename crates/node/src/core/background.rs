@@ -13,8 +13,8 @@ use crate::memory::{compress_some, defragment};
 use crate::replication::hand_over::is_shown_blocked;
 use crate::replication::lost_slots;
 use crate::waits::{Event, Queue};
-use commands::statistics::WaitReason;
 use commands::LatencyEvent;
+use commands::statistics::WaitReason;
 use keyspace::ExpiryPlace;
 
 /// Entries that one tick of the expiry cycle looks at, at most: about two milliseconds.
@@ -308,7 +308,7 @@ impl Core {
             (totals.blocking_keys, totals.blocking_keys_on_deletion) = self.waiters.count_keys();
         }
         // The first core tells what the cores have in common.
-        let budget = Some(&self.engine.facts().node.budget).filter(|_| self.id == 0);
+        let budget = (self.id == 0).then_some(&self.engine.facts().node.budget);
         let (total, queries, counted) =
             budget.map_or((0, 0, 0), |it| (it.total(), it.balance().queries, it.balance().counted()));
         let buffers = self.client_limit.unclaimed + (total - queries).max(0);

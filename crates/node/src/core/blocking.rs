@@ -1,9 +1,9 @@
 //! Serves the clients that wait for keys, and ends their waits. `crate::blocking::tickets` has the rules.
 
+use super::Core;
 use super::plan::Plan;
 use super::step::{Holding, Step};
-use super::Core;
-use crate::blocking::tickets::{entry_of, why_not_wait, Tickets};
+use crate::blocking::tickets::{Tickets, entry_of, why_not_wait};
 use crate::blocking::waiters::{WaitId, WaitedKey};
 use crate::clients::access;
 use crate::clients::connection::{Missed, Whereabouts};
@@ -11,9 +11,9 @@ use crate::ids::ConnId;
 use crate::message::{Batch, Claim, ClaimOutcome, Claimed, KeyWait, Message};
 use crate::replication::hand_over::end_of_wait;
 use crate::waits::Wait;
+use commands::CommandError;
 use commands::blocking::has_read_all;
 use commands::table::Flags;
-use commands::CommandError;
 use slot::Slot;
 
 /// How a wait ends without a key.

@@ -25,7 +25,7 @@ use cluster::LogLevel;
 use commands::table::Trait;
 use engine::Outcome;
 use engine::{Found, How};
-use keyspace::{are_equal, Key};
+use keyspace::{Key, are_equal};
 use resp::{ProtocolError, State};
 use std::ops::Range;
 

@@ -5,8 +5,8 @@ use crate::large_values::jobs::{self, Action};
 use crate::large_values::prepare::Preparation;
 use crate::message::{Batch, Message, Work};
 use crate::waits::{Event, Queue, Wait};
-use commands::later::Restoring;
 use commands::Steps;
+use commands::later::Restoring;
 use engine::Reading;
 
 impl Core {

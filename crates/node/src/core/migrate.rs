@@ -6,9 +6,9 @@ use crate::ids::ConnId;
 use crate::large_values::migrate::{Action, Context, Ending, Moving, Shipped};
 use crate::message::{Batch, Message, Work};
 use crate::waits::{Event, Queue, Wait};
+use commands::Session;
 use commands::migrate::Migration;
 use commands::statistics::WaitReason;
-use commands::Session;
 use engine::How;
 use resp::{Args, Reply};
 

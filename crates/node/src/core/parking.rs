@@ -2,7 +2,7 @@
 
 use super::Core;
 use crate::message::Message;
-use crate::parking::{Instruction, Progress, Slices, COORDINATOR};
+use crate::parking::{COORDINATOR, Instruction, Progress, Slices};
 use crate::waits::Event;
 use slot::Homes;
 

@@ -17,7 +17,7 @@ enum Delays {
 impl Core {
     /// Returns the names of the work that is under way and delays at least so much.
     #[inline]
-    fn pending(&self, least: Delays) -> impl Iterator<Item = &'static str> {
+    fn pending(&self, least: Delays) -> impl Iterator<Item = &'static str> + use<> {
         use Delays::{Parking, Rest, Stop};
         let waits = |queue| self.parked.has(queue);
         let all = [

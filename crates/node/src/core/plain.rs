@@ -5,7 +5,7 @@ use crate::blocking::tickets::replace_arguments;
 use crate::clients::connection::Whereabouts;
 use crate::ids::ConnId;
 use crate::message::Batch;
-use crate::plain::{self, follow, Leaver, RouteChange};
+use crate::plain::{self, Leaver, RouteChange, follow};
 use cluster::{LogLevel, PlainRoute};
 use engine::PlainGate;
 use relay::Account;

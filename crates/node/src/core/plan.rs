@@ -10,7 +10,7 @@
 use crate::large_values::busy::Busy;
 use crate::waits::locks::Locks;
 use crate::waits::{Queue, Wait};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use commands::statistics::WaitReason;
 use commands::table::Trait;
 use commands::{Command, CommandError, Row, Run, RunsAt, Session};

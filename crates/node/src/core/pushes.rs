@@ -1,13 +1,13 @@
 //! The moments at which a core delivers pushes. `crate::pushes::deliver` has the rules, which are cited here.
 
 use super::Core;
-use crate::clients::connection::{select, Connection, Whereabouts};
+use crate::clients::connection::{Connection, Whereabouts, select};
 use crate::clients::scratch::Scratch;
 use crate::control::ToCluster;
 use crate::ids::ConnId;
-use crate::pushes::deliver::{self, copy_unsent, Delivery};
-use crate::pushes::hearing::Waiter;
 use crate::pushes::Post;
+use crate::pushes::deliver::{self, Delivery, copy_unsent};
+use crate::pushes::hearing::Waiter;
 use crate::relocation::missed_pushes::Via;
 use crate::replication::errand::Errand;
 use crate::waits::{Event, Wait};

@@ -12,7 +12,7 @@ use crate::large_values::prepare::Locked;
 use crate::message::{Batch, Work};
 use crate::table;
 use commands::{Command, CommandError, Later, Run, Session, Transaction};
-use engine::{after_command, begin_command, Found, How, Input, KeysAre, Outcome, Request};
+use engine::{Found, How, Input, KeysAre, Outcome, Request, after_command, begin_command};
 use resp::{Args, Reply};
 use slot::Slot;
 

@@ -10,8 +10,8 @@ use crate::plain;
 use crate::pushes::hearing;
 use crate::waits::locks::Waiter;
 use crate::waits::{Event, Queue, Wait};
-use commands::statistics::WaitReason;
 use commands::Now;
+use commands::statistics::WaitReason;
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 

@@ -14,14 +14,14 @@
 pub mod limit;
 mod pace;
 
-pub use pace::{Cause, Moved, Verdict, INPUT_KEPT, REPLIES_KEPT};
+pub use pace::{Cause, INPUT_KEPT, Moved, REPLIES_KEPT, Verdict};
 
 use crate::clients::connection::{Connection, Connections, Whereabouts};
 use crate::clients::presence::Delay;
 use crate::ids::ConnId;
 use crate::message::Batch;
 use crate::output::Output;
-use commands::budget::{Buffers, Holding, Overdrawn, Ticket, LITTLE, SMALL};
+use commands::budget::{Buffers, Holding, LITTLE, Overdrawn, SMALL, Ticket};
 use engine::Engine;
 use pace::{Obstacle, Pace, Stopped};
 use resp::{Mark, OwnedBatch, Reply};
@@ -278,7 +278,7 @@ impl FlowControl {
     pub fn next_served(&mut self, from: &mut u64, engine: &Engine) -> Option<ConnId> {
         let budget = &engine.facts().node.budget;
         let (first, of_others) = (budget.line.first(), engine.reply_room().first_try());
-        let (&number, &(conn, _)) = self.line.range(*from..).find(|(&number, &(_, needs))| {
+        let (&number, &(conn, _)) = self.line.range(*from..).find(|&(&number, &(_, needs))| {
             number < first || needs <= of_others || number == first && budget.balance().lets_first_go(needs)
         })?;
         self.line.remove(&number);

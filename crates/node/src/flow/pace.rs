@@ -97,7 +97,7 @@ impl Cause {
             Cause::ReadsNothing => "Closing client that sends commands and reads no replies",
             Cause::Budget => "Closing client whose buffers take memory that maxmemory does not leave",
             Cause::HasLeft => {
-                return (LogLevel::Verbose, "Closing client that has closed and reads no replies")
+                return (LogLevel::Verbose, "Closing client that has closed and reads no replies");
             }
         };
         (LogLevel::Warning, warning)
@@ -239,7 +239,7 @@ impl Pace {
             _ if is_half_closed && still_us > PATIENCE_US => return Verdict::Close(Cause::HasLeft),
             Obstacle::Node => {}
             Obstacle::Reader if unsent >= most_unsent && still_us > PATIENCE_US => {
-                return Verdict::Close(Cause::ReadsNothing)
+                return Verdict::Close(Cause::ReadsNothing);
             }
             Obstacle::Reader if unsent >= most_unsent => {}
             Obstacle::Reader if !is_tight || self.is_paused && are_replies_shorter => {

@@ -27,8 +27,8 @@ use crate::ids::ConnId;
 use crate::large_values::busy::Busy;
 use crate::message::{Batch, Work};
 use crate::searches::Searches;
-use crate::waits::locks::Locks;
 use crate::waits::Wait;
+use crate::waits::locks::Locks;
 use commands::later::{Dumping, STEPS_FROM};
 use commands::migrate::{Migration, Parcel};
 use commands::statistics::WaitReason;
@@ -277,7 +277,7 @@ impl Moving {
                 // A key that is named twice is sent twice.
                 Some(same) => (None, same.parcel.clone()),
                 None if cx.busy.is_held(db, key.bytes) => {
-                    return Action::Wait(Wait::BusyKey(db, key.bytes.to_vec()))
+                    return Action::Wait(Wait::BusyKey(db, key.bytes.to_vec()));
                 }
                 None => {
                     (Some(cx.busy.hold_for(Some(self.name), db, key.bytes)), parcel_of(cx.engine, db, &key))

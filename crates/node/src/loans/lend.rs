@@ -22,9 +22,9 @@
 //!    there before the entry use a loan, and they read no other slot: they could see one half of such a write.
 //! 7. Slots are borrowed for a moment only. A script that does not end in that moment is undone (`scripts.rs`).
 
+use crate::core::Core;
 use crate::core::plan::Detour;
 use crate::core::step::{Holding, Step};
-use crate::core::Core;
 use crate::large_values::needs::{self, Need};
 use crate::large_values::prepare::Locked;
 use crate::loans::{Borrowed, Taker, Wanted};
@@ -73,7 +73,7 @@ impl Core {
             None if self.locks.is_closed() || self.locks.is_shut() => Wait::Core,
             None if !are_all_here && self.entries.must_wait() => Wait::In(Queue::Room),
             None if are_all_here || batch.atomic || batch.reach.is_some() => {
-                return self.borrow_for(vec![(batch, wanted)])
+                return self.borrow_for(vec![(batch, wanted)]);
             }
             None => Wait::Loan(Box::new(wanted)),
         };

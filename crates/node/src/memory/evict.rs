@@ -75,11 +75,7 @@ const NODE_BYTES: i64 = 1 << 20;
 
 /// Returns a core's part of [`NODE_BYTES`].
 pub(crate) fn startup_memory(core: u8) -> i64 {
-    if core == 0 {
-        NODE_BYTES
-    } else {
-        0
-    }
+    if core == 0 { NODE_BYTES } else { 0 }
 }
 
 /// What the other cores use, and may give.
@@ -120,11 +116,7 @@ impl Room {
 
     /// Returns the result of a core that cannot look for victims at present: it refuses writes if it has done so before.
     fn as_before(engine: &Engine) -> Room {
-        if engine.gates().out_of_memory {
-            Room::REFUSE
-        } else {
-            Room::ACCEPT
-        }
+        if engine.gates().out_of_memory { Room::REFUSE } else { Room::ACCEPT }
     }
 
     /// Returns the result while all writes are held. If they have not run before, they wait until the core has looked for victims again.
@@ -206,11 +198,7 @@ fn headroom(engine: &Engine, excess: i64, limit: i64) -> i64 {
     if wanted == 0 || excess + wanted <= 0 {
         status.set_lacks_victims(false);
     }
-    if status.lacks_victims() {
-        0
-    } else {
-        wanted
-    }
+    if status.lacks_victims() { 0 } else { wanted }
 }
 
 impl Eviction {

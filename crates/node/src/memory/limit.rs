@@ -1,10 +1,10 @@
 //! Counts the memory of a core, and gives eviction (`evict.rs`) and defragmentation (`waste.rs`) their figures.
 
 use crate::memory::compress::ValueRoom;
-use crate::memory::evict::{startup_memory, Eviction, Step};
+use crate::memory::evict::{Eviction, Step, startup_memory};
 use crate::memory::indexes::Unfreed;
 use crate::memory::reach::Writes;
-use crate::memory::waste::{bytes_of_further_cores, Waste};
+use crate::memory::waste::{Waste, bytes_of_further_cores};
 use crate::outbox::Outbox;
 use crate::pushes::Pushes;
 use crate::waits::locks::Locks;

@@ -8,4 +8,4 @@ mod reach;
 mod waste;
 
 pub(crate) use compress::compress_some;
-pub(crate) use limit::{defragment, Memory};
+pub(crate) use limit::{Memory, defragment};

@@ -52,11 +52,7 @@ impl OutOfReach {
     /// Rules 2 and 3: returns what happens to writes while the node has outgrown the leeway. Some core has evicted keys at `evicted_ms`.
     pub fn handle_overrun(&mut self, evicted_ms: u64, now_ms: u64) -> Writes {
         let since_ms = evicted_ms.max(*self.overrun_ms.get_or_insert(now_ms));
-        if now_ms.abs_diff(since_ms) < PATIENCE_MS {
-            Writes::Wait
-        } else {
-            Writes::AreRefused
-        }
+        if now_ms.abs_diff(since_ms) < PATIENCE_MS { Writes::Wait } else { Writes::AreRefused }
     }
 
     /// Notes that the node is within the leeway.

@@ -24,8 +24,8 @@
 
 use crate::clients::connection::{Connection, Whereabouts};
 use crate::clients::scratch::Scratch;
-use crate::core::plan::{Detour, Plan};
 use crate::core::Core;
+use crate::core::plan::{Detour, Plan};
 use crate::order::prefetch;
 use crate::order::share::{Commands, Member, Piece, Section, Share, Task};
 use crate::waits::{Event, Queue};

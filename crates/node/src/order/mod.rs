@@ -19,14 +19,14 @@ pub(crate) mod divide;
 pub(crate) mod prefetch;
 pub mod share;
 
-use crate::core::plan::{Detour, Plan};
 use crate::core::Core;
+use crate::core::plan::{Detour, Plan};
 use crate::large_values::prepare::Locked;
 use crate::loans::Taker;
 use crate::message::{CalledOff, Message};
 use crate::order::share::{Commands, Piece, Posted, Share, Task};
-use crate::waits::locks::{Admits, Delayed, Waiter};
 use crate::waits::Wait;
+use crate::waits::locks::{Admits, Delayed, Waiter};
 use commands::joined::join;
 use commands::{Later, Session};
 use cross_core::order::Place;

@@ -71,9 +71,9 @@ pub fn keys<'a>(keyspace: &Keyspace, shares: impl Iterator<Item = &'a mut Comman
         let (from, sections) = (share.prefetched, &share.sections);
         share.prefetched = share.pieces.len().min(from + TOGETHER - places.len());
         let mut next = sections.partition_point(|section| section.first <= from);
-        for at in from..share.prefetched {
+        for (at, piece) in share.pieces[..share.prefetched].iter().enumerate().skip(from) {
             next += usize::from(sections.get(next).is_some_and(|section| section.first == at));
-            let (db, place) = (sections[next - 1].db(), share.pieces[at].place());
+            let (db, place) = (sections[next - 1].db(), piece.place());
             keyspace.prefetch_root(db, place);
             places.push((db, place));
         }

@@ -7,8 +7,8 @@
 
 use super::long_work::LongWork;
 use super::{Instruction, Period, Progress};
-use canary::{is_planted, Bug};
-use slot::{ones, Homes};
+use canary::{Bug, is_planted};
+use slot::{Homes, ones};
 use std::collections::VecDeque;
 
 /// For how long the cores may prepare. Commands for several cores wait meanwhile.

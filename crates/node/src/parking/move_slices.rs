@@ -12,9 +12,9 @@ use crate::outbox::Outbox;
 use crate::parking::{MovingSlices, Participant};
 use crate::searches::Searches;
 use crate::waits::locks::Locks;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use engine::Engine;
-use slot::{home_of, ones, slots_at, Homes};
+use slot::{Homes, home_of, ones, slots_at};
 
 /// The parts of a core that move with a slice, or keep it from moving.
 pub(crate) struct Slices<'a> {

@@ -1,14 +1,14 @@
 //! What a client of a plain port leaves behind and takes along when it follows the primary. The rules are those of `crate::plain`.
 
-use crate::clients::connection::{select, Connection, Connections, Whereabouts};
+use crate::TICK_MS;
+use crate::clients::connection::{Connection, Connections, Whereabouts, select};
 use crate::ids::ConnId;
 use crate::message::Batch;
 use crate::outbox::Outbox;
-use crate::plain::{has_lost_relay, PlainClients};
-use crate::TICK_MS;
+use crate::plain::{PlainClients, has_lost_relay};
 use cluster::{LogLevel, PlainRoute};
 use commands::subscribers::Seat;
-use commands::{carried, hand_over, Session};
+use commands::{Session, carried, hand_over};
 use engine::{Engine, PlainGate};
 use relay::Account;
 

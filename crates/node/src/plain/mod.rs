@@ -16,17 +16,17 @@
 
 pub(crate) mod follow;
 
+use crate::TICK_MS;
 use crate::clients::connection::{Connection, Connections, Whereabouts};
 use crate::ids::ConnId;
 use crate::output::Replies;
-use crate::TICK_MS;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use cluster::PlainRoute;
 use commands::facts::CoreFacts;
-use commands::{carried, CommandError, Now, Session, Table};
+use commands::{CommandError, Now, Session, Table, carried};
 use config::Config;
 use engine::{Engine, PlainGate};
-use relay::{Account, Route, MOST_CARRIED};
+use relay::{Account, MOST_CARRIED, Route};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A client that the core has given up.

@@ -18,16 +18,16 @@
 //!    could hold them back.
 
 use crate::clients::connection::{Connection, Connections, Whereabouts};
-use crate::flow::limit::ClientLimit;
 use crate::flow::FlowControl;
+use crate::flow::limit::ClientLimit;
 use crate::ids::ConnId;
 use crate::memory::Memory;
 use crate::pushes::Pushes;
 use crate::relocation::missed_pushes::{MissedPushes, Via};
 use cluster::{ClientKind, SlotNotice};
+use commands::Session;
 use commands::budget::SMALL;
 use commands::subscribers::{Kind, Notice, Push, Receivers};
-use commands::Session;
 use engine::Engine;
 use replication::sync::Shown;
 use resp::{Mark, Protocol, Reply};

@@ -14,9 +14,9 @@ pub(crate) mod publishers;
 use crate::clients::connection::Connection;
 use crate::ids::ConnId;
 use crate::order::share::{Posted, Share, Task};
-use commands::budget::{Budget, Claim, Use, SMALL};
-use commands::subscribers::Push;
 use commands::Published;
+use commands::budget::{Budget, Claim, SMALL, Use};
+use commands::subscribers::Push;
 use cross_core::order::{Order, Stamp};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -167,7 +167,7 @@ impl Pushes {
     }
 
     /// Takes the pushes that no connection has come for.
-    pub fn take_for_ended(&mut self) -> impl Iterator<Item = Arc<Push>> {
+    pub fn take_for_ended(&mut self) -> impl Iterator<Item = Arc<Push>> + use<> {
         std::mem::take(&mut self.for_running).into_iter().map(|(_, push)| push)
     }
 

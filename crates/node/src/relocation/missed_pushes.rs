@@ -17,7 +17,7 @@
 
 use super::MoveMessage;
 use crate::ids::ConnId;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use commands::subscribers::{Audience, Notice, Push, Receivers, Seat};
 use cross_core::order::Place;
 use slot::ones;

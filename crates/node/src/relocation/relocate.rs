@@ -9,9 +9,9 @@ use crate::output::Output;
 use crate::pushes::Pushes;
 use crate::relocation::missed_pushes::MissedPushes;
 use crate::relocation::slot_notices::SlotNotices;
-use crate::relocation::{is_drained, MoveMessage, Relocation};
+use crate::relocation::{MoveMessage, Relocation, is_drained};
 use cluster::SlotNotice;
-use commands::subscribers::{readdress, Seat};
+use commands::subscribers::{Seat, readdress};
 use engine::Engine;
 use std::sync::Arc;
 

@@ -15,8 +15,8 @@ use commands::dump::value;
 use config::MaxmemoryPolicy;
 use engine::Engine;
 use keyspace::{Bulk, Form, NewValue, Place};
-use rdb::file::{Content, Usage};
 pub use rdb::MAX_STRING;
+use rdb::file::{Content, Usage};
 use rdb::{Corrupt, Limits};
 use std::collections::VecDeque;
 
@@ -230,7 +230,7 @@ impl Loading {
                     Err(reason) => {
                         return Err(reader
                             .explain(reason)
-                            .map_or(reason.into(), |why| LoadError::Value(why.into())))
+                            .map_or(reason.into(), |why| LoadError::Value(why.into())));
                     }
                 }
             },

@@ -7,8 +7,8 @@
 use crate::message::Message;
 use crate::outbox::Outbox;
 use crate::waits::locks::Locks;
-use commands::table::Trait;
 use commands::Command;
+use commands::table::Trait;
 use engine::{Engine, Found};
 use keyspace::{Access, Expired, View};
 use resp::Args;

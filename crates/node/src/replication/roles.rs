@@ -9,7 +9,7 @@
 //!    The role changes while writes are held (`write_pause.rs`), so no write meets two roles.
 //! 2. Facts that change no rule (who is connected, how far replicas are) apply at once.
 
-use crate::clients::connection::{select, Connections, Whereabouts};
+use crate::clients::connection::{Connections, Whereabouts, select};
 use crate::control::{HeldBy, ToReplication};
 use crate::ids::ConnId;
 use crate::message::Batch;
@@ -20,9 +20,9 @@ use crate::replication::lost_slots::AwaitedDrops;
 use crate::replication::own_keys::OwnKeys;
 use crate::replication::promotion::Promotion;
 use crate::replication::write_pause::Holds;
+use commands::Session;
 use commands::facts::{FailoverState, ReplicationFacts};
 use commands::statistics::WaitReason;
-use commands::Session;
 use engine::{Engine, Gates, HeldWrites, Loading, SyncGate};
 use replication::sync::Stage;
 use slot::{Slot, SlotSet};

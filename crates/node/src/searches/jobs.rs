@@ -2,8 +2,8 @@
 
 use super::WaveId;
 use crate::waits::locks::Locks;
-use commands::indexing::{Answer, Job};
 use commands::CommandError;
+use commands::indexing::{Answer, Job};
 use engine::Engine;
 use std::collections::VecDeque;
 

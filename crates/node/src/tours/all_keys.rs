@@ -18,8 +18,8 @@
 //! 3. Nobody waits at a gate with all keys. Only the commands of an import meet gates then, and no client sees their slots.
 
 use crate::clients::connection::Whereabouts;
-use crate::core::plan::{Detour, Plan};
 use crate::core::Core;
+use crate::core::plan::{Detour, Plan};
 use crate::large_values::prepare::Locked;
 use crate::message::{Batch, CalledOff, Message, Purpose, Reopened, Tour};
 use crate::table;

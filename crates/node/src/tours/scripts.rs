@@ -15,9 +15,9 @@
 //! 5. Parked cores wake between two scripts. They wait for a script that holds all slices, because all commands do so anyway.
 
 use crate::control::ControlRequest;
+use crate::core::Core;
 use crate::core::plan::Plan;
 use crate::core::step::Holding;
-use crate::core::Core;
 use crate::ids::ConnId;
 use crate::message::{Batch, Message, Purpose, Tour, Work};
 use crate::replication::errand::Errand;

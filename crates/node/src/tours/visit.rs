@@ -20,8 +20,8 @@
 use crate::clients::inquiry::finish_report;
 use crate::clients::listing::ClientsHere;
 use crate::control::ToReplication;
-use crate::core::plan::{Detour, Plan};
 use crate::core::Core;
+use crate::core::plan::{Detour, Plan};
 use crate::ids::ConnId;
 use crate::message::{Batch, CalledOff, Closed, Cut, Message, Purpose, Tour, Work};
 use crate::order::share::{Closing, Share, Task};

@@ -345,11 +345,11 @@ impl Locks {
                 return Some(Ready::Waiter(first));
             }
         }
-        if self.held.is_empty() {
-            if let Some(tour) = self.gate.wanted.take() {
-                self.gate.holder = Some(Holder::Tour(tour.tour));
-                return Some(Ready::Tour(tour));
-            }
+        if self.held.is_empty()
+            && let Some(tour) = self.gate.wanted.take()
+        {
+            self.gate.holder = Some(Holder::Tour(tour.tour));
+            return Some(Ready::Tour(tour));
         }
         let is_shut = self.is_shut();
         if let Some(delayed) = self.gate.late.pop_front_if(|_| !is_shut) {

@@ -29,8 +29,8 @@ pub(crate) mod reports;
 
 use crate::loans::Wanted;
 use crate::message::Batch;
-use commands::statistics::{WaitReason, WaitTimes};
 use commands::Table;
+use commands::statistics::{WaitReason, WaitTimes};
 use engine::{Engine, Gates, Hold, Shut};
 use slot::Slot;
 use std::collections::VecDeque;

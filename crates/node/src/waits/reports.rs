@@ -7,7 +7,7 @@
 //! 2. After a demotion, a report of the role also waits until replication follows. By then the role is in nodes.conf.
 //! 3. A stuck core or disk delays reports for [`PATIENCE_MS`], and then no more until it has moved.
 
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use commands::facts::{Applied, CoreFacts, Role, Versions};
 
 /// Rule 3.

@@ -7,8 +7,8 @@
 
 mod following;
 
-use commands::facts::NodeFacts;
 use commands::Now;
+use commands::facts::NodeFacts;
 use following::Following;
 use node::{ConnId, Core, FromControl, Message, Output, Sealed, Setup, Shipped, ToAdmin, ToControl};
 use std::collections::{BTreeMap, VecDeque};

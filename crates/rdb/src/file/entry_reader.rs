@@ -3,11 +3,11 @@
 //! The reader takes ownership of the bytes. It frees them as it decodes their entries, even if a value is not complete
 //! yet.
 
+use super::Unreadable;
 use super::entry_writer::Usage;
 use super::item::{self, Item, Property};
-use super::Unreadable;
 use crate::read::{Reader, StringForm};
-use crate::value::{kind, Value};
+use crate::value::{Value, kind};
 use crate::{Corrupt, Decoder, Family, Limits};
 use std::ops::Range;
 

@@ -5,7 +5,7 @@ use crate::dump::COMMON_VERSION;
 use crate::encode::Encoder;
 use crate::value::ValueRef;
 use crate::write::{self, Writer};
-use crate::{Family, FIRST_VALKEY_VERSION};
+use crate::{FIRST_VALKEY_VERSION, Family};
 
 /// The first version that has expiry times for the fields of hashes.
 pub const FIELD_EXPIRY: u16 = 12;

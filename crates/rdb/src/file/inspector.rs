@@ -12,7 +12,9 @@ use crate::{Corrupt, Lack, ModuleId};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
     /// A newer server has written the file.
-    #[error("its RDB version is {0}, and this server reads up to {NEWEST_VERSION}, and {NEWEST_VALKEY_VERSION} of Valkey")]
+    #[error(
+        "its RDB version is {0}, and this server reads up to {NEWEST_VERSION}, and {NEWEST_VALKEY_VERSION} of Valkey"
+    )]
     Version(u16),
     /// This server cannot read the value of a key.
     #[error("the key '{key}' in database {database} {what}")]
@@ -34,7 +36,9 @@ pub enum Unreadable {
     #[error("it has data of a type ({0}) that this server does not know")]
     Opcode(u8),
     /// The file has keys in a database that does not exist here. The numbers are the database and how many there are.
-    #[error("it has keys in database {0}, and there are only {1} databases here (see 'databases' and 'cluster-databases')")]
+    #[error(
+        "it has keys in database {0}, and there are only {1} databases here (see 'databases' and 'cluster-databases')"
+    )]
     Database(u64, u64),
     /// The file does not begin as an RDB file does.
     #[error("it does not begin like an RDB file of Redis")]

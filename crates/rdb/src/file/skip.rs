@@ -5,12 +5,12 @@
 //!
 //! A value that passes here may still be refused when it is decoded.
 
+use crate::Corrupt;
 use crate::blob;
 use crate::decode_template::{NAMES_IN_LISTPACK, NAMES_ONE_BY_ONE};
 use crate::module::tag;
 use crate::read::{Reader, StringForm};
 use crate::value::kind;
-use crate::Corrupt;
 use datatypes::listpack::Listpack;
 
 /// A token of the layout.

@@ -8,9 +8,9 @@
 //! versions of Redis, which have no such item, Ringslot writes that fact.
 
 use super::opcode;
-use crate::read::Reader;
-use crate::write::{length, Writer};
 use crate::Corrupt;
+use crate::read::Reader;
+use crate::write::{Writer, length};
 use std::ops::RangeInclusive;
 
 /// The name of the fact. Its value is the name of the import and the ranges: `<name> 10-11 3300-3301`.

@@ -14,7 +14,7 @@
 use crate::decode_template::NAMES_ONE_BY_ONE;
 use crate::read::Reader;
 use crate::value::kind;
-use crate::{write, Corrupt};
+use crate::{Corrupt, write};
 use datatypes::listpack::Listpack;
 use std::collections::BTreeMap;
 

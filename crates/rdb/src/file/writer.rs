@@ -1,9 +1,9 @@
 //! Writing the beginning and the end of a file, and the checksum of everything.
 
-use super::{opcode, SlotImport, FIELD_EXPIRY};
+use super::{FIELD_EXPIRY, SlotImport, opcode};
+use crate::FIRST_VALKEY_VERSION;
 use crate::crc64::Checksum;
 use crate::write::{self, Writer};
-use crate::FIRST_VALKEY_VERSION;
 
 /// Facts about the file that stand at its beginning.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,7 @@
 //! Reading the value of a further type in steps: its fields are gathered, and then its kind makes the value of them.
 //! A kind whose values may have millions of fields takes them as they come.
 
-use super::{tag, ModuleId};
+use super::{ModuleId, tag};
 use crate::decode_string::LongString;
 use crate::read::Reader;
 use crate::{Corrupt, Lack};

@@ -33,7 +33,7 @@ pub fn originals() -> &'static [(u16, Vec<u8>)] {
 }
 
 /// Returns the kept inputs of a fuzz target.
-pub fn kept(target: &str) -> impl Iterator<Item = (String, Vec<u8>)> {
+pub fn kept(target: &str) -> impl Iterator<Item = (String, Vec<u8>)> + use<> {
     let folder = format!("{}/../../tests/fuzz/seeds/{target}", env!("CARGO_MANIFEST_DIR"));
     let entries = std::fs::read_dir(folder).expect("the target has seeds");
     entries.map(|entry| {

@@ -1,8 +1,8 @@
 //! Rules that the readers of files must follow for any input, for the tests here and the fuzz target `rdb_file`.
 
 use super::{contents, limits};
-use rdb::file::{write_family, EntryReader, FileReader, Piece, Usage};
 use rdb::Corrupt;
+use rdb::file::{EntryReader, FileReader, Piece, Usage, write_family};
 
 /// Everything that a file tells about a key.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,9 +6,9 @@ pub mod file;
 #[allow(dead_code)]
 pub mod newer;
 
-use rdb::dump::{seal, COMMON_VERSION};
+use rdb::dump::{COMMON_VERSION, seal};
 use rdb::read::Reader;
-use rdb::{dump, kind, restore, Corrupt, Decoder, Dump, Limits, Restore, Value, ValueRef};
+use rdb::{Corrupt, Decoder, Dump, Limits, Restore, Value, ValueRef, dump, kind, restore};
 
 /// Checks bytes as a payload, and as the contents of a payload with a right footer.
 #[allow(dead_code)]

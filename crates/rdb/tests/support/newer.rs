@@ -1,7 +1,7 @@
 //! Values and files of the versions since Redis 8.6 and Valkey 9.2, written by hand.
 
 use super::{bytes, file::File};
-use rdb::file::{write_family, EntryReader, FileReader, Inspector, LeftOut, Piece, Unreadable};
+use rdb::file::{EntryReader, FileReader, Inspector, LeftOut, Piece, Unreadable, write_family};
 use rdb::{Corrupt, Lack, ModuleId};
 
 /// The first version of each family that has all of its types.

@@ -14,7 +14,7 @@
 
 use super::Confirmed;
 use crate::Position;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::collections::VecDeque;
 
 /// The most marks that are kept. Beyond that, the last one moves on.

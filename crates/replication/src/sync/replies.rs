@@ -12,7 +12,7 @@
 //!    are closed: an error would invite a second INCR.
 //! 4. Before a leader hands over, it has both proofs made for all earlier replies. These are settled, and leave at any time.
 
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::collections::VecDeque;
 
 /// What the replies of some commands show.

@@ -1,7 +1,7 @@
 //! The log number of the last change of each slot, so that a read of a quiet slot need not wait for other slots' writes.
 
 use super::Shown;
-use slot::{Slot, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot};
 
 /// The keys that a logged command has changed.
 #[derive(Clone, Copy, Debug)]
@@ -66,9 +66,9 @@ impl SlotNumbers {
 
 #[cfg(test)]
 mod tests {
-    use crate::sync::{Changed, Shown};
     use crate::CoreLog;
-    use slot::{slot_of, Slot};
+    use crate::sync::{Changed, Shown};
+    use slot::{Slot, slot_of};
 
     fn log() -> (CoreLog, Slot, Slot) {
         let mut log = CoreLog::default();

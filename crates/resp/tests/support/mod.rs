@@ -3,7 +3,7 @@
 
 #![allow(dead_code)] // each user takes a part
 
-use resp::{parse, Batch, Limits, Partial, ProtocolError, State};
+use resp::{Batch, Limits, Partial, ProtocolError, State, parse};
 
 /// The result of parsing a connection's bytes.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 //!     create --> append .. append --> sync --> rename_file: the file has its name, and survives a power cut
 //! ```
 
-use super::file_system::{self, unless_missing, Access, Directory, File};
+use super::file_system::{self, Access, Directory, File, unless_missing};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -5,7 +5,7 @@
 
 use crate::simulated;
 use crate::simulated::disk::{Disk, Inode, Kind};
-use rustix::fs::{linkat, memfd_create, renameat_with, AtFlags, MemfdFlags, RenameFlags, CWD};
+use rustix::fs::{AtFlags, CWD, MemfdFlags, RenameFlags, linkat, memfd_create, renameat_with};
 use std::fs::{self, Permissions, TryLockError};
 use std::io::{self, Seek, Write};
 use std::os::fd::AsRawFd;

@@ -2,7 +2,7 @@
 //! which the backend's own files would do for most calls anyway, and at start-up there is no executor yet.
 
 use super::data_file::{rename_file, sync_name};
-use super::file_system::{self, directory_of, unless_missing, File};
+use super::file_system::{self, File, directory_of, unless_missing};
 use std::ffi::OsString;
 use std::fs::{OpenOptions, Permissions};
 use std::io::{self, Write};

@@ -29,14 +29,14 @@ use std::io;
 use std::time::Duration;
 
 pub use data_file::{
-    copy_file, file_length, is_forbidden, lacks_room, link_file, list_files, make_directory, move_file,
-    remove_file, rename_file, sync_name, DataFile, Syncer,
+    DataFile, Syncer, copy_file, file_length, is_forbidden, lacks_room, link_file, list_files,
+    make_directory, move_file, remove_file, rename_file, sync_name,
 };
 pub use executor::{
-    spawn_executor, Around, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf,
+    Around, Ctx, Executor, ReadHalf, Socket, Task, TcpListener, TcpStream, WriteHalf, spawn_executor,
 };
 pub use file_system::{changed_ms, free_bytes, is_same_file, modified_ms, remove_directory, unless_missing};
-pub use files::{lock_file, read_file, replace_file, replace_secret_file, Durability, FileLock, SYNCED};
+pub use files::{Durability, FileLock, SYNCED, lock_file, read_file, replace_file, replace_secret_file};
 pub use names::{look_up, resolve};
 pub use outlet::Outlet;
 pub use reserve::replace_reserved_file;

@@ -2,7 +2,7 @@
 //!
 //! A lookup may block for many seconds. So each has a thread of its own, and no file waits behind it.
 
-use crate::mailbox::{mailbox, Notify};
+use crate::mailbox::{Notify, mailbox};
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

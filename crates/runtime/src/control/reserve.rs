@@ -13,8 +13,8 @@
 //! A file system that copies on write needs new blocks to overwrite a file, and NFS cannot exchange names. There the save fails.
 
 use super::data_file::{file_length, lacks_room, sync_name};
-use super::file_system::{self, unless_missing, Access, File};
-use super::files::{beside, replace_file, Durability, SYNCED};
+use super::file_system::{self, Access, File, unless_missing};
+use super::files::{Durability, SYNCED, beside, replace_file};
 use std::io;
 use std::path::{Path, PathBuf};
 

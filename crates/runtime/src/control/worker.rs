@@ -8,10 +8,10 @@ use crate::data::panic_message;
 use crate::simulated;
 use futures_lite::future::zip;
 use std::cell::{Cell, OnceCell};
-use std::future::{poll_fn, Future};
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::future::{Future, poll_fn};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
-use std::sync::{mpsc, Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::task::{Poll, Waker};
 
 type Call = Box<dyn FnOnce() + Send>;
@@ -120,8 +120,8 @@ impl Worker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::spawn_executor;
     use crate::Engine;
+    use crate::control::spawn_executor;
     use futures_lite::future::{pending, poll_once};
     use std::time::Duration;
 

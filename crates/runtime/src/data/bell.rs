@@ -4,12 +4,12 @@
 //! write is an edge. `rung` keeps a busy sender from writing more than once until the core has heard.
 
 use crate::simulated;
-use rustix::event::{eventfd, EventfdFlags};
+use rustix::event::{EventfdFlags, eventfd};
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::{AsFd, BorrowedFd};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Wakes one data core from any thread. Cheap to clone.
 #[derive(Debug, Clone)]

@@ -15,7 +15,7 @@
 #![allow(unsafe_code)]
 
 use crate::data::RingSizes;
-use crate::sys::{advise, Advice, Pages};
+use crate::sys::{Advice, Pages, advise};
 use io_uring::types::BufRingEntry;
 use std::io;
 use std::mem::ManuallyDrop;

@@ -21,10 +21,10 @@ pub(super) struct Contention {
 impl Contention {
     /// Takes the times of the core's thread.
     pub fn look(&mut self, now_us: u64, awake: Awake) {
-        if let Some((at_us, waited_us)) = self.last.replace((now_us, awake.waited_us)) {
-            if awake.waited_us.saturating_sub(waited_us) * WAITING_PART > now_us - at_us {
-                self.until_us = now_us + REMEMBERED_US;
-            }
+        if let Some((at_us, waited_us)) = self.last.replace((now_us, awake.waited_us))
+            && awake.waited_us.saturating_sub(waited_us) * WAITING_PART > now_us - at_us
+        {
+            self.until_us = now_us + REMEMBERED_US;
         }
     }
 

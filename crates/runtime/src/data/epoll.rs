@@ -28,7 +28,7 @@ use crate::data::deadlines::Deadlines;
 use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
-use crate::data::{listen, Call, CloseReason, ConnId, Io, ListenerChange, Moved, Segment};
+use crate::data::{Call, CloseReason, ConnId, Io, ListenerChange, Moved, Segment, listen};
 use crate::sockets;
 use crate::thread::Awake;
 pub(super) use event_loop::Prepared;
@@ -347,10 +347,10 @@ impl EpollIo {
     fn flush_conn(&mut self, conn: ConnId) {
         let state = &mut self.conns[conn.slot()];
         state.is_in_changed = false;
-        if state.send_stage() == Some(SendStage::Queued) {
-            if let Some(is_awaited) = state.send_some() {
-                self.note_end(conn, is_awaited);
-            }
+        if state.send_stage() == Some(SendStage::Queued)
+            && let Some(is_awaited) = state.send_some()
+        {
+            self.note_end(conn, is_awaited);
         }
         let state = &mut self.conns[conn.slot()];
         let wanted = state.interest();

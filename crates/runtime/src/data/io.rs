@@ -33,11 +33,11 @@ use crate::data::outgoing::{Incoming, Outgoing};
 use crate::data::peers::Peers;
 use crate::data::processor::Processor;
 use crate::data::ring::{Entered, Ring};
-use crate::data::short_receives::{ShortReceives, SHORT_RECEIVE, SPARING_RECEIVE};
-use crate::data::target::{Target, MOST_REGISTERED};
+use crate::data::short_receives::{SHORT_RECEIVE, SPARING_RECEIVE, ShortReceives};
+use crate::data::target::{MOST_REGISTERED, Target};
 use crate::data::{
-    listen, quiet, Call, CloseReason, ConnId, CoreApp, Io, Listener, ListenerChange, LoopConfig, Moved, Peer,
-    Segment, StartError, Turn,
+    Call, CloseReason, ConnId, CoreApp, Io, Listener, ListenerChange, LoopConfig, Moved, Peer, Segment,
+    StartError, Turn, listen, quiet,
 };
 use crate::thread::Awake;
 use crate::{sockets, sys};
@@ -675,11 +675,7 @@ impl Conn {
     /// The message flags of operations that the kernel finishes by itself, however long that takes. Of a unix socket
     /// only such an operation's end tells how far it has come, so there each ends with what there is.
     fn patience(&self) -> i32 {
-        if self.unix {
-            0
-        } else {
-            libc::MSG_WAITALL
-        }
+        if self.unix { 0 } else { libc::MSG_WAITALL }
     }
 
     fn new() -> Conn {

@@ -49,7 +49,7 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 pub use bell::Bell;
-pub use listen::{check_free, overlap, Listener, ListenerChange, TcpOptions};
+pub use listen::{Listener, ListenerChange, TcpOptions, check_free, overlap};
 pub(crate) use plane::panic_message;
 pub use plane::{CoreFailure, CoreSpec, DataPlane, LoopConfig, RingSizes};
 pub use relief::{Call, Relief};

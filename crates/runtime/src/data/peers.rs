@@ -6,8 +6,8 @@ use crate::processors::MOST_CORES;
 use crate::sys;
 use std::os::fd::RawFd;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 
 /// All cores of a data plane.
 pub(super) struct Peers {

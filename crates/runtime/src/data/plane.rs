@@ -7,12 +7,12 @@
 use crate::data::bell::Bell;
 use crate::data::peers::Peers;
 use crate::data::processor::Cpus;
-use crate::data::{epoll, io as uring, target, CoreApp, Listener, StartError};
-use crate::{thread as threads, Engine};
+use crate::data::{CoreApp, Listener, StartError, epoll, io as uring, target};
+use crate::{Engine, thread as threads};
 use std::any::Any;
 use std::io;
 use std::os::fd::RawFd;
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 /// The sizes of a core's ring and receive buffers. With epoll, a turn reads as much at most as these buffers would hold.

@@ -1,7 +1,7 @@
 //! On which processors a core may run.
 
 use crate::data::contention::Contention;
-use crate::thread::{pin_to, Awake};
+use crate::thread::{Awake, pin_to};
 
 /// The processors of a data plane.
 pub(super) struct Cpus {

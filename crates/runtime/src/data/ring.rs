@@ -12,7 +12,7 @@
 
 use crate::data::StartError;
 use crate::sys::check;
-use io_uring::{cqueue, squeue, EnterFlags, IoUring};
+use io_uring::{EnterFlags, IoUring, cqueue, squeue};
 use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::{AsRawFd, RawFd};

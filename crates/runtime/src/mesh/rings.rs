@@ -5,8 +5,8 @@
 //! 3. Behind a full ring of the largest size, messages wait at the sender, in order.
 //! 4. Every loop goes through a set of peers, one bit each, with which there is something to do.
 
-use crate::spsc::{ring, Consumer, Producer};
-use cross_core::sleep::{cores_in, Senders};
+use crate::spsc::{Consumer, Producer, ring};
+use cross_core::sleep::{Senders, cores_in};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -1,5 +1,5 @@
 use super::*;
-use crate::control::{read_file, replace_file, spawn_executor, Ctx, Durability, ListenOptions};
+use crate::control::{Ctx, Durability, ListenOptions, read_file, replace_file, spawn_executor};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use std::io;
 use std::net::SocketAddr;

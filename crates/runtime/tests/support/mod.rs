@@ -9,10 +9,10 @@
 //! core may sleep for many events from then on.
 #![allow(dead_code)]
 
+use runtime::Engine;
 use runtime::clock::Now;
 use runtime::control::Socket;
 use runtime::data::*;
-use runtime::Engine;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::mpsc;
 use std::time::Duration;

@@ -241,7 +241,7 @@ fn choose(stack: &mut Stack<'_>, index: Index, setting: &Cell<i32>, names: &[&[u
 fn run_length(bytes: &[u8], ends: impl Fn(u8) -> bool) -> usize {
     let mut length = 0;
     // The compiler turns this into a few instructions for each block.
-    for block in bytes.chunks_exact(16) {
+    for block in bytes.as_chunks::<16>().0 {
         if block.iter().fold(false, |found, &byte| found | ends(byte)) {
             break;
         }

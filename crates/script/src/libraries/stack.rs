@@ -27,7 +27,7 @@
 #![allow(unsafe_code)]
 
 use std::cell::{Cell, UnsafeCell};
-use std::ffi::{c_int, c_void, CStr};
+use std::ffi::{CStr, c_int, c_void};
 use std::fmt::{self, Write};
 use std::marker::PhantomData;
 use std::ptr::{self, NonNull};
@@ -617,11 +617,7 @@ impl Write for Line {
         let taken = text.len().min(free.len());
         free[..taken].copy_from_slice(&text.as_bytes()[..taken]);
         self.length += taken;
-        if taken < text.len() {
-            Err(fmt::Error)
-        } else {
-            Ok(())
-        }
+        if taken < text.len() { Err(fmt::Error) } else { Ok(()) }
     }
 }
 

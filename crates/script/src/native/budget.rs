@@ -2,7 +2,7 @@
 
 use mlua::ffi::lua_State;
 
-extern "C-unwind" {
+unsafe extern "C-unwind" {
     /// Counts work as instructions. The script may pause here, and this raises an error if it is killed.
     pub fn budget_work(state: *mut lua_State, instructions: usize);
     /// Sets the limit of memory in bytes. 0 is none.

@@ -1,8 +1,8 @@
 //! The memory of Lua: its allocator, and its limit. `lua/budget.c` explains how the limit is kept.
 
 use super::budget;
-use mlua::ffi::{self, lua_State};
 use mlua::Lua;
+use mlua::ffi::{self, lua_State};
 use std::alloc::{self, Layout};
 use std::ffi::c_void;
 use std::ptr;

@@ -37,16 +37,16 @@ pub use builtins::{
     getfenv, missing_global, pcall, random, random_seed, read_protected, read_protected_pairs, refuse_write,
     write_protected, xpcall,
 };
-pub use command::{command, Mode};
+pub use command::{Mode, command};
 pub use log::log;
 pub use memory::Memory;
 pub use pause::watch;
-pub use run::{run, Environments};
+pub use run::{Environments, run};
 
 use crate::desk::Desk;
 use mlua::ffi::{self, lua_State};
 use mlua::{Function, IntoLuaMulti, LightUserData, Lua, Table, Value};
-use std::ffi::{c_char, c_int, c_void, CStr};
+use std::ffi::{CStr, c_char, c_int, c_void};
 use std::rc::Rc;
 
 /// Makes a function of Lua from one in C's manner and its upvalues.

@@ -6,8 +6,8 @@ use super::address;
 use super::value::push_error;
 use crate::desk::{Asked, Desk, Given};
 use crate::failure::killed;
-use mlua::ffi::{self, lua_Debug, lua_State};
 use mlua::Lua;
+use mlua::ffi::{self, lua_Debug, lua_State};
 use std::ffi::{c_int, c_void};
 use std::rc::Rc;
 

@@ -267,9 +267,5 @@ fn write_line(reply: &mut Reply, text: &[u8]) {
 }
 
 fn in_line(byte: u8) -> u8 {
-    if matches!(byte, b'\r' | b'\n') {
-        b' '
-    } else {
-        byte
-    }
+    if matches!(byte, b'\r' | b'\n') { b' ' } else { byte }
 }

@@ -1,6 +1,6 @@
 //! Calls a script or a function with its keys and arguments, and writes its result.
 
-use super::reply::{Writer, FIELDS};
+use super::reply::{FIELDS, Writer};
 use super::value::push_strings;
 use super::{address, closure, desk_of, pause};
 use crate::desk::{Call, Desk};

@@ -5,7 +5,7 @@
 //!
 //! The registers before each instruction are joined over all ways that lead there, until nothing changes any more.
 
-use super::{require, Budget, Checked};
+use super::{Budget, Checked, require};
 use crate::byte_code::{Code, Op};
 use std::collections::{BTreeSet, HashMap};
 

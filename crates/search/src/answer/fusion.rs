@@ -65,11 +65,7 @@ impl Fusion {
 
     /// Returns the search that is under way.
     pub fn search(&self) -> &Search {
-        if self.is_text_done {
-            &self.hybrid.vector
-        } else {
-            &self.hybrid.text
-        }
+        if self.is_text_done { &self.hybrid.vector } else { &self.hybrid.text }
     }
 
     pub fn memory(&self) -> usize {
@@ -126,11 +122,7 @@ impl Fusion {
     }
 
     fn rows(&mut self) -> &mut Sorter {
-        if self.is_text_done {
-            &mut self.of_vector
-        } else {
-            &mut self.of_text
-        }
+        if self.is_text_done { &mut self.of_vector } else { &mut self.of_text }
     }
 
     /// Takes the lowest key out of both searches, and returns its row for the pipeline.

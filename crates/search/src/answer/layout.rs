@@ -1,8 +1,8 @@
 //! How the rows of an answer are written.
 
+use crate::Family;
 use crate::pipeline::Row;
 use crate::value::Value;
-use crate::Family;
 use resp::{Reply, Segments};
 
 /// How rows are written.
@@ -197,7 +197,7 @@ fn write_value(family: Family, value: &Value, reply: &mut Reply) {
         }
         Value::Map(items) => {
             begin_pairs(family, reply, items.len() / 2);
-            items.chunks_exact(2).flatten().for_each(|item| write_value(family, item, reply));
+            items.as_chunks::<2>().0.iter().flatten().for_each(|item| write_value(family, item, reply));
         }
         _ => match value.text() {
             Some(text) => reply.bulk(&text),

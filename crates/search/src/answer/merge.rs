@@ -6,11 +6,11 @@
 //!
 //! A pass takes all rows out of its source, also those that a limit drops, so that they are freed in steps, too.
 
-use super::{stamp_of, Rows};
+use super::{Rows, stamp_of};
 use crate::error::Result;
 use crate::limits::ROWS;
 use crate::part::{Part, Round, Window};
-use crate::pipeline::{write_rank, Grouping, Groups, Packed, Presence, Row, Sorter, Stage};
+use crate::pipeline::{Grouping, Groups, Packed, Presence, Row, Sorter, Stage, write_rank};
 use crate::request::{Deferred, Request};
 use crate::run::ALLOWANCE;
 use crate::value::Value;
@@ -284,10 +284,10 @@ impl Merge {
 
     /// Runs the stages of the pass on a row, and gives it to the target.
     fn pass(&mut self, request: &Request, mut row: Row, rows: &mut Rows, work: &mut usize) -> Result<()> {
-        if let Some((divisor, column)) = self.divisor.zip(request.score_column()) {
-            if let Some(Value::Number(score)) = row.values.get_mut(column) {
-                *score /= divisor;
-            }
+        if let Some((divisor, column)) = self.divisor.zip(request.score_column())
+            && let Some(Value::Number(score)) = row.values.get_mut(column)
+        {
+            *score /= divisor;
         }
         let lacks_columns = row.presence != Presence::Whole && request.plan.deferred == Deferred::Row;
         let weight = 1 + row.memory() / (8 * BYTES_A_UNIT);

@@ -1,11 +1,11 @@
 //! A field of a schema.
 
 use super::Source;
-use crate::arguments::{keyword, parse_count, Arguments};
-use crate::content::check_path;
-use crate::error::{shown, Error, Result};
-use crate::value::parse_number;
 use crate::Family;
+use crate::arguments::{Arguments, keyword, parse_count};
+use crate::content::check_path;
+use crate::error::{Error, Result, shown};
+use crate::value::parse_number;
 use vectors::{Element, Metric, Space};
 
 const TYPES: [&str; 6] = ["TEXT", "TAG", "NUMERIC", "GEO", "VECTOR", "GEOSHAPE"];

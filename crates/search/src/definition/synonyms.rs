@@ -92,7 +92,7 @@ impl Synonyms {
     }
 
     /// Returns the terms of each group that has this word, also the word itself.
-    pub fn of(&self, word: &[u8]) -> impl Iterator<Item = &[u8]> {
+    pub fn of(&self, word: &[u8]) -> impl Iterator<Item = &[u8]> + use<'_> {
         self.paired_with(BY_TERM, word).into_iter().flat_map(|group| self.paired_with(BY_GROUP, group))
     }
 

@@ -3,7 +3,7 @@
 //! 1. A term keeps its number as long as a document has it, and is removed with its last document.
 //! 2. A word is a term of its own in each language, since it has another stem there.
 
-use super::ordered::{abbreviation, Entry, Ordered, Place};
+use super::ordered::{Entry, Ordered, Place, abbreviation};
 use super::postings::Postings;
 use super::slab::Slab;
 use crate::text::Language;
@@ -75,7 +75,11 @@ impl Dictionary {
     }
 
     /// Returns the terms in order, from the first that is not less than this one.
-    pub fn from(&self, text: &[u8], language: Option<Language>) -> impl Iterator<Item = (u32, &Term)> {
+    pub fn from(
+        &self,
+        text: &[u8],
+        language: Option<Language>,
+    ) -> impl Iterator<Item = (u32, &Term)> + use<'_> {
         self.by_text.from(self.seek(text, language)).map(|entry| (entry.number, &self.terms[entry.number]))
     }
 

@@ -65,11 +65,7 @@ impl Postings {
 
     /// Adds or removes a number, if that is a change.
     pub fn set(&mut self, number: u32, is_member: bool) {
-        if is_member {
-            self.insert(number)
-        } else {
-            self.remove(number)
-        }
+        if is_member { self.insert(number) } else { self.remove(number) }
     }
 
     fn insert(&mut self, number: u32) {

@@ -1,7 +1,7 @@
 //! Reads the fields of a document and checks them. All that can fail in an update happens here, before the index changes.
 
 use super::record::{Record, Section};
-use crate::content::{parse_position, Root};
+use crate::content::{Root, parse_position};
 use crate::definition::{Definition, Field, Kind};
 use crate::limits::DOCUMENT_VALUES;
 use crate::text::{self, Language};

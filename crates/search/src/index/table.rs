@@ -4,10 +4,10 @@
 //! 2. Every change takes the next version. By it a query that has paused finds the documents that have changed since.
 //! 3. A document is hidden if its slot was removed after its last change, or if it is discarded.
 
-use super::ordered::{abbreviation, Entry, Ordered, Place};
+use super::ordered::{Entry, Ordered, Place, abbreviation};
 use super::postings::Postings;
 use super::record::Record;
-use super::slab::{Slab, PAGE};
+use super::slab::{PAGE, Slab};
 use datatypes::footprint::allocated;
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
@@ -168,7 +168,7 @@ impl Table {
     }
 
     /// Returns the documents in the order of their keys, from this key on.
-    pub fn by_key_from(&self, key: Option<&[u8]>) -> impl Iterator<Item = Entry> + '_ {
+    pub fn by_key_from(&self, key: Option<&[u8]>) -> impl Iterator<Item = Entry> + use<'_> {
         self.by_key.from(key.map_or_else(|| self.by_key.seek(0, |_| false), |key| self.place_of(key)))
     }
 

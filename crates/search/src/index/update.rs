@@ -1,10 +1,10 @@
 //! Changes a document: reads it, writes its new record, and applies the difference from the old one.
 
-use super::dictionary::{field_bit, Dictionary};
+use super::dictionary::{Dictionary, field_bit};
 use super::ordered::Entry;
 use super::reading::{Reader, Reading, Strings};
-use super::record::{Draft, Record, Section, GAP, SCORE};
-use super::{distance_cost, Index, Values};
+use super::record::{Draft, GAP, Record, SCORE, Section};
+use super::{Index, Values, distance_cost};
 use crate::content::{Content, Root};
 use crate::definition::{Definition, Field, Kind};
 use crate::limits::ENTRIES;
@@ -164,11 +164,7 @@ impl Index {
                     work += difference(old.ranks(), new.ranks(), |rank, has| {
                         let entry = Entry { rank, number };
                         let place = ranks.place_of(entry);
-                        if has {
-                            ranks.insert(place, entry)
-                        } else {
-                            ranks.remove(place)
-                        }
+                        if has { ranks.insert(place, entry) } else { ranks.remove(place) }
                     });
                 }
                 Values::Vectors(store) => {

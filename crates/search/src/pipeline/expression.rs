@@ -1,10 +1,10 @@
 //! The expressions of APPLY and FILTER. An operation on a value of the wrong type gives null.
 
 use super::functions::Function;
-use crate::error::{shown, Error, Result};
+use crate::error::{Error, Result, shown};
 use crate::limits::{EXPRESSION_BYTES, NESTING, RESULT_BYTES};
 use crate::text;
-use crate::value::{parse_number, Value};
+use crate::value::{Value, parse_number};
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
@@ -66,11 +66,7 @@ impl Expression {
         EXPRESSION_BYTES.check(text.len())?;
         let mut parser = Parser { length: text.len(), rest: text, names, depth: 0 };
         let expression = parser.chain(0)?;
-        if parser.rest.trim_ascii().is_empty() {
-            Ok(expression)
-        } else {
-            Err(parser.error())
-        }
+        if parser.rest.trim_ascii().is_empty() { Ok(expression) } else { Err(parser.error()) }
     }
 
     /// Returns the work of one evaluation.
@@ -127,10 +123,10 @@ impl Expression {
 
 /// Compares as numbers if one value is a number and the other spells one, and else as texts.
 fn compare(a: &Value, b: &Value) -> Option<Ordering> {
-    if matches!(a, Value::Number(_)) || matches!(b, Value::Number(_)) {
-        if let (Some(a), Some(b)) = (a.number(), b.number()) {
-            return a.partial_cmp(&b);
-        }
+    if (matches!(a, Value::Number(_)) || matches!(b, Value::Number(_)))
+        && let (Some(a), Some(b)) = (a.number(), b.number())
+    {
+        return a.partial_cmp(&b);
     }
     match (a.text(), b.text()) {
         (Some(a), Some(b)) => Some(a.cmp(&b)),
@@ -159,11 +155,7 @@ impl Parser<'_> {
     fn name(&mut self) -> Result<Vec<u8>> {
         let mut name = Vec::new();
         self.rest = &self.rest[text::take_word(self.rest, text::Punctuation::default(), &mut name)..];
-        if name.is_empty() {
-            Err(self.error())
-        } else {
-            Ok(name)
-        }
+        if name.is_empty() { Err(self.error()) } else { Ok(name) }
     }
 
     /// Parses operations that have at least this precedence.

@@ -1,7 +1,7 @@
 //! The functions of expressions. Times are seconds since 1970, in UTC.
 
 use crate::content::parse_position;
-use crate::error::{shown, Error, Result};
+use crate::error::{Error, Result, shown};
 use crate::limits::STRING_BYTES;
 use crate::text;
 use crate::value::Value;

@@ -1,10 +1,10 @@
 //! GROUPBY. A row whose property is a list belongs to the group of each item.
 
 use super::{Reducer, Row, State};
+use crate::BYTES_A_UNIT;
 use crate::error::Result;
 use crate::limits::{GROUPS_OF_A_ROW, RESULT_BYTES, ROWS};
 use crate::value::Value;
-use crate::BYTES_A_UNIT;
 use std::collections::BTreeMap;
 
 /// A group is merged, sent and finished in pieces with so many ranked values of a reducer, or so many numbers.

@@ -1,6 +1,6 @@
 //! The reducers of GROUPBY. Each core reduces its own rows, and the states of a group are merged. All results are exact.
 
-use super::{write_rank, Row, SortKey};
+use super::{Row, SortKey, write_rank};
 use crate::value::Value;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
@@ -54,11 +54,7 @@ impl Moments {
     }
 
     fn total(&self) -> f64 {
-        if self.sum.is_finite() {
-            self.sum + self.lost
-        } else {
-            self.sum
-        }
+        if self.sum.is_finite() { self.sum + self.lost } else { self.sum }
     }
 
     fn add(&mut self, other: Moments) {
@@ -136,17 +132,13 @@ impl Reducer {
                     let mut rank = Vec::new();
                     value.rank(false, &mut rank);
                     self.offer(state, rank, || {
-                        if matches!(self, Reducer::ToList(_)) {
-                            value.clone()
-                        } else {
-                            Value::Null
-                        }
+                        if matches!(self, Reducer::ToList(_)) { value.clone() } else { Value::Null }
                     })
                 };
                 return values.map(add).sum();
             }
             Reducer::FirstValue(column, order) => {
-                return self.offer(state, rank_by(order), || row.value(*column).clone())
+                return self.offer(state, rank_by(order), || row.value(*column).clone());
             }
             Reducer::RandomSample(column, _) if *row.value(*column) == Value::Null => {}
             Reducer::RandomSample(column, _) => {

@@ -3,7 +3,7 @@
 use super::scanner::Parser;
 use super::{Fields, Id, Node};
 use crate::definition::{Field, Kind};
-use crate::error::{shown, Error, Result};
+use crate::error::{Error, Result, shown};
 use crate::text::{self, Pattern};
 use crate::value::{number_rank, parse_number};
 use datatypes::geo::{Position, Search, Shape, Unit};
@@ -147,11 +147,7 @@ impl<'a> Parser<'a> {
         let low = if sign.starts_with('<') { LOWEST } else { bound };
         let high = if sign.starts_with('>') { HIGHEST } else { bound };
         let range = self.add(between(number, low, high))?;
-        if sign == "!=" {
-            self.add(Node::Not(range))
-        } else {
-            Ok(range)
-        }
+        if sign == "!=" { self.add(Node::Not(range)) } else { Ok(range) }
     }
 
     fn brackets(&mut self, number: usize, field: &Field) -> Result<Id> {
@@ -201,7 +197,7 @@ impl<'a> Parser<'a> {
                 Some(pattern) => Some(Pattern::Wildcard(normal(pattern))),
                 None => match self.tag()? {
                     (false, tag, false) if tag.is_empty() && !settings.index_empty => {
-                        return Err(needs_index_empty())
+                        return Err(needs_index_empty());
                     }
                     (false, tag, false) => {
                         tags.push(normal(tag));

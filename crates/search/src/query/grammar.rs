@@ -12,7 +12,7 @@ use super::scanner::Parser;
 use super::terms::Form;
 use super::{Fields, Id, Node, Proximity, Query};
 use crate::definition::{Definition, Kind};
-use crate::error::{shown, Error, Result};
+use crate::error::{Error, Result, shown};
 use crate::limits::NESTING;
 use crate::text::{self, Language, Pattern};
 use std::collections::BTreeMap;

@@ -2,8 +2,8 @@
 
 use super::{Id, Node, Query, Settings};
 use crate::definition::Definition;
-use crate::error::{shown, Error, Result};
-use crate::limits::{CLAUSES, PATTERNS, PATTERN_BYTES, QUERY_BYTES};
+use crate::error::{Error, Result, shown};
+use crate::limits::{CLAUSES, PATTERN_BYTES, PATTERNS, QUERY_BYTES};
 use crate::text::{self, Pattern, Punctuation};
 use std::collections::BTreeMap;
 
@@ -112,11 +112,7 @@ impl<'a> Parser<'a> {
     }
 
     pub fn expect(&mut self, sign: &str) -> Result<()> {
-        if self.take(sign) {
-            Ok(())
-        } else {
-            Err(self.error())
-        }
+        if self.take(sign) { Ok(()) } else { Err(self.error()) }
     }
 
     /// Takes a name or a keyword, which has to follow at once.
@@ -132,11 +128,7 @@ impl<'a> Parser<'a> {
     fn word_up_to(&mut self, punctuation: Punctuation) -> Result<Vec<u8>> {
         let mut word = Vec::new();
         self.at += text::take_word(self.rest(), punctuation, &mut word);
-        if word.is_empty() {
-            Err(self.error())
-        } else {
-            Ok(word)
-        }
+        if word.is_empty() { Err(self.error()) } else { Ok(word) }
     }
 
     /// Takes the name behind a `$`, and returns the value of that parameter.
@@ -166,11 +158,7 @@ impl<'a> Parser<'a> {
             .take_while(|byte| !byte.is_ascii_whitespace() && !b"()[]{}|,;@".contains(byte))
             .count();
         self.at += length;
-        if length == 0 {
-            Err(self.error())
-        } else {
-            Ok(&rest[..length])
-        }
+        if length == 0 { Err(self.error()) } else { Ok(&rest[..length]) }
     }
 
     /// Takes a value, and converts it.

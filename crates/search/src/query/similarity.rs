@@ -3,8 +3,8 @@
 use super::scanner::Parser;
 use super::{Id, Nearest, Node, Probe};
 use crate::arguments::{keyword, parse_count};
-use crate::definition::{parse_epsilon, Field, Kind};
-use crate::error::{shown, Error, Result};
+use crate::definition::{Field, Kind, parse_epsilon};
+use crate::error::{Error, Result, shown};
 use crate::limits::ROWS;
 use crate::value::parse_number;
 use vectors::BadVector;
@@ -123,7 +123,7 @@ impl Parser<'_> {
                     }
                 }
                 ("PHONETIC", _) if parse_truth(value).ok_or_else(bad)? => {
-                    return Err(Error::unsupported("$phonetic"))
+                    return Err(Error::unsupported("$phonetic"));
                 }
                 ("PHONETIC", _) => {}
                 ("YIELD_DISTANCE_AS", Some(Node::Near { probe, .. })) => {

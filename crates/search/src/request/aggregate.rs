@@ -1,11 +1,11 @@
 //! The arguments of FT.AGGREGATE. They are read twice, since PARAMS and DIALECT may stand behind the steps that need them.
 
-use super::columns::{bare, Columns};
-use super::options::{limit, Options};
+use super::columns::{Columns, bare};
+use super::options::{Options, limit};
 use super::reducers::Reduce;
 use super::{CursorOptions, Origin, Request, Returned};
 use crate::answer::Layout;
-use crate::arguments::{keyword, parse_count, Arguments};
+use crate::arguments::{Arguments, keyword, parse_count};
 use crate::definition::Definition;
 use crate::error::{Error, Result};
 use crate::limits::{COLUMNS, EXPRESSION_BYTES, STAGES};
@@ -131,7 +131,7 @@ fn stages_of(steps: Vec<Step<'_>>, columns: &mut Columns<'_>) -> Result<Vec<Stag
     for step in steps {
         match step {
             Step::Load(_) if columns.is_grouped => {
-                return Err(Error::new("LOAD cannot be applied after GROUPBY"))
+                return Err(Error::new("LOAD cannot be applied after GROUPBY"));
             }
             Step::Load(mut list) => {
                 while let Some(property) = list.next().map(bare) {

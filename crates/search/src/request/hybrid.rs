@@ -11,12 +11,12 @@ mod searches;
 
 use super::aggregate::{Aggregate, Step};
 use super::columns::Columns;
-use super::options::{limit, Options};
+use super::options::{Options, limit};
 use super::{Origin, Plan, Request};
 use crate::answer::Layout;
-use crate::arguments::{keyword, parse_count, Arguments};
+use crate::arguments::{Arguments, keyword, parse_count};
 use crate::definition::Definition;
-use crate::error::{shown, Error, Result};
+use crate::error::{Error, Result, shown};
 use crate::limits::ROWS;
 use crate::pipeline::Stage;
 use crate::query::Query;
@@ -161,7 +161,7 @@ fn read_steps<'a>(args: &mut Arguments<'a>, options: &mut Options<'a>) -> Result
             // NOSORT allows any order, and so also that of the scores.
             "NOSORT" => {}
             name @ ("WITHCURSOR" | "EXPLAINSCORE" | "FORMAT") => {
-                return Err(Error::unsupported(format_args!("{name} in FT.HYBRID")))
+                return Err(Error::unsupported(format_args!("{name} in FT.HYBRID")));
             }
             _ => return Err(Error::unknown_argument(option)),
         }

@@ -1,16 +1,16 @@
 //! The options that FT.SEARCH and FT.AGGREGATE share.
 
 use super::{Plan, Request, Returned};
+use crate::Family;
 use crate::answer::Layout;
-use crate::arguments::{parse_count, Arguments, SHARD_OPTIONS};
+use crate::arguments::{Arguments, SHARD_OPTIONS, parse_count};
 use crate::definition::Definition;
-use crate::error::{shown, Error, Result};
+use crate::error::{Error, Result, shown};
 use crate::limits::ROWS;
 use crate::pipeline::Stage;
 use crate::query::{self, Expansion, Fields, Proximity, Query, Settings};
 use crate::run::Scorer;
 use crate::text::Language;
-use crate::Family;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -77,7 +77,7 @@ impl<'a> Options<'a> {
             "WITHCOUNT" | "WITHOUTCOUNT" => {}
             _ if SHARD_OPTIONS.contains(&name) => {}
             "EXPANDER" | "PAYLOAD" | "EXPLAINSCORE" | "WITHSCHEMA" | "FORMAT" | "BM25STD_TANH_FACTOR" => {
-                return Err(Error::unsupported(name))
+                return Err(Error::unsupported(name));
             }
             _ => return Err(Error::unknown_argument(option)),
         }
@@ -93,13 +93,8 @@ impl<'a> Options<'a> {
         self.settings.dialect = 2;
         // Only dialect 2 has parameters, so its error is the one that helps a client who sends some.
         let has_parameters = !self.settings.parameters.is_empty();
-        query::parse(definition, &self.settings, self.text).map_err(|second| {
-            if has_parameters {
-                second
-            } else {
-                first
-            }
-        })
+        query::parse(definition, &self.settings, self.text)
+            .map_err(|second| if has_parameters { second } else { first })
     }
 
     /// Returns a request that has no columns and no stages yet.

@@ -1,8 +1,8 @@
 //! The arguments of REDUCE.
 
-use super::columns::{bare, Columns};
-use crate::arguments::{keyword, Arguments};
-use crate::error::{shown, Error, Result};
+use super::columns::{Columns, bare};
+use crate::arguments::{Arguments, keyword};
+use crate::error::{Error, Result, shown};
 use crate::limits::COLUMNS;
 use crate::pipeline::{Names, Reducer};
 

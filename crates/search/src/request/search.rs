@@ -1,10 +1,10 @@
 //! The arguments of FT.SEARCH.
 
 use super::columns::origin_of;
-use super::options::{limit, Options};
+use super::options::{Options, limit};
 use super::{Markup, Origin, Request, Returned};
 use crate::answer::{Hits, Layout};
-use crate::arguments::{keyword, Arguments};
+use crate::arguments::{Arguments, keyword};
 use crate::definition::{Definition, Kind, Source};
 use crate::error::{Error, Result};
 use crate::limits::{CLAUSES, COLUMNS};

@@ -2,7 +2,7 @@
 
 use super::candidates::Set;
 use super::range;
-use crate::index::{field_bit, Dictionary, Entry, Index, Term, Union};
+use crate::index::{Dictionary, Entry, Index, Term, Union, field_bit};
 use crate::query::{Fields, Node};
 use crate::request::Request;
 use crate::text::{Language, Pattern};
@@ -40,11 +40,7 @@ pub fn cost(node: &Node, request: &Request, index: &Index) -> usize {
 
 /// Returns the work of checking a clause by a record.
 pub fn check_cost(node: &Node) -> usize {
-    if matches!(node, Node::Words { .. }) {
-        50
-    } else {
-        4
-    }
+    if matches!(node, Node::Words { .. }) { 50 } else { 4 }
 }
 
 /// Returns the first and the last rank of each range that a clause has to look at.
@@ -87,10 +83,10 @@ impl Scan {
                 return Some((
                     range::candidates(&request.query.probes[*probe], *radius, index, meter.work),
                     None,
-                ))
+                ));
             }
             Node::Missing(field) => {
-                return Some((Set::exactly(index.columns[*field].missing.to_bitmap()), None))
+                return Some((Set::exactly(index.columns[*field].missing.to_bitmap()), None));
             }
             Node::Word { text, fields, stem, stemmed } => {
                 for (number, term) in index.words.exactly(text) {

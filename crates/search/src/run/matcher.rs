@@ -1,12 +1,12 @@
 //! Decides by the record of a document whether it matches, and with which score.
 
+use super::Corpus;
 use super::leaves::Known;
 use super::proximity;
 use super::score::{Scorer, Scoring};
-use super::Corpus;
 use crate::content::{Documents, Root};
 use crate::definition::Kind;
-use crate::index::{distance_cost, Index, Record, Section, GAP, SCORE};
+use crate::index::{GAP, Index, Record, SCORE, Section, distance_cost};
 use crate::part::Window;
 use crate::query::{Fields, Id, Node, Proximity};
 use crate::request::Request;
@@ -230,10 +230,10 @@ impl<'a> Matcher<'a> {
             }
             Node::Not(child) => self.test(*child, subject, None).is_none(),
             Node::Optional(child) => {
-                return length.and_then(|_| self.test(*child, subject, length)).or(Some(0.0))
+                return length.and_then(|_| self.test(*child, subject, length)).or(Some(0.0));
             }
             Node::Weighted(child, weight) => {
-                return self.test(*child, subject, length).map(|score| score * weight)
+                return self.test(*child, subject, length).map(|score| score * weight);
             }
         };
         holds.then_some(0.0)

@@ -10,11 +10,7 @@ pub fn holds(lists: &[Vec<u64>], proximity: Proximity) -> bool {
         return true;
     }
     let widest = proximity.slop.map_or(u64::MAX, |slop| (slop as u64).saturating_add(lists.len() as u64 - 1));
-    if proximity.in_order {
-        in_order(lists, widest)
-    } else {
-        in_any_order(lists, widest)
-    }
+    if proximity.in_order { in_order(lists, widest) } else { in_any_order(lists, widest) }
 }
 
 fn in_order(lists: &[Vec<u64>], widest: u64) -> bool {

@@ -5,7 +5,7 @@
 
 use super::candidates::Set;
 use crate::definition::Kind;
-use crate::index::{distance_cost, Index};
+use crate::index::{Index, distance_cost};
 use crate::query::Probe;
 
 /// A range is searched for so many candidates at least. A cache that misses its only hit asks a slow model.

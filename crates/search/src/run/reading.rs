@@ -2,13 +2,13 @@
 
 use super::excerpt::Excerpt;
 use super::matcher::{Matcher, Subject};
+use crate::BYTES_A_UNIT;
 use crate::definition::Kind;
 use crate::error::{Error, Result};
 use crate::limits::RESULT_BYTES;
-use crate::pipeline::{write_rank, Pairs};
+use crate::pipeline::{Pairs, write_rank};
 use crate::request::Origin;
-use crate::value::{number_of_rank, Value};
-use crate::BYTES_A_UNIT;
+use crate::value::{Value, number_of_rank};
 
 /// The work of reading a field.
 const FIELD_COST: usize = 3;

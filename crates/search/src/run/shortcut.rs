@@ -3,14 +3,14 @@
 //! If many documents match, the first by key or by a number are met soon when the index is read in that order, and the bitmap has
 //! the count. The nearest are found in the graph. Each attempt has a bound, and the walk over all matches remains if it fails.
 
+use super::Chosen;
 use super::candidates::Found;
 use super::matcher::Matcher;
-use super::Chosen;
-use crate::index::{distance_cost, Entry};
+use crate::index::{Entry, distance_cost};
 use crate::pipeline::Stage;
 use crate::query::Nearest;
 use crate::request::Origin;
-use crate::value::{number_of_rank, Value};
+use crate::value::{Value, number_of_rank};
 use roaring::RoaringBitmap;
 use vectors::Hit;
 

@@ -67,10 +67,6 @@ impl Language {
 
     /// Returns a hash of the stem of a word in a document. A word of fewer bytes than `min_size` is its own stem.
     pub fn indexed_stem(self, word: &[u8], min_size: usize) -> u64 {
-        if word.len() < min_size {
-            xxh3_64(word)
-        } else {
-            self.stem(word)
-        }
+        if word.len() < min_size { xxh3_64(word) } else { self.stem(word) }
     }
 }

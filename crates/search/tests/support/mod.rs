@@ -10,7 +10,7 @@ use search::{
     Answer, Content, Corpus, Definition, Documents, Error, Hybrid, Index, Need, Part, Request, Round, Run,
     Statistics,
 };
-use slot::{slot_of, Slot};
+use slot::{Slot, slot_of};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub enum Stored {
 impl Stored {
     pub fn hash<T: AsRef<[u8]>>(pairs: &[T]) -> Stored {
         let mut hash = Hash::new();
-        for pair in pairs.chunks_exact(2) {
+        for pair in pairs.as_chunks::<2>().0 {
             hash.set(pair[0].as_ref(), pair[1].as_ref(), SetExpiry::End, 0, &Limits::with_seed(1));
         }
         Stored::Hash(hash)

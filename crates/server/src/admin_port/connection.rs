@@ -1,8 +1,8 @@
 //! One connection of the admin port: its handshake, and its requests one after the other. Each step has a time limit.
 
-use super::login::Peer;
 use super::Port;
-use crate::control::stream::{tls_for_admin_port, Stream};
+use super::login::Peer;
+use crate::control::stream::{Stream, tls_for_admin_port};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use http::{Reader, Request, Response, Status};
 use runtime::control::{Ctx, TcpStream};

@@ -22,12 +22,12 @@ mod viewer;
 pub use peers::FILES;
 
 use super::{Client, Node};
-use console::browser::value::Lookup;
 use console::browser::Search;
+use console::browser::value::Lookup;
 use console::timeline::Timeline;
 use http::{Request, Response, Status};
 use peers::Peers;
-use rights::{has_shown_password, sees_values, Identity};
+use rights::{Identity, has_shown_password, sees_values};
 use runtime::clock;
 use runtime::control::Ctx;
 use std::cell::RefCell;
@@ -76,7 +76,7 @@ impl Console {
                 return Some(Response::text(
                     Status::Unauthorized,
                     "Log in as an ACL user that has a password.",
-                ))
+                ));
             }
             path => return file(path),
         };

@@ -4,9 +4,9 @@
 
 use super::{Client, Node};
 use crate::encryption::names_of_user;
+use commands::Session;
 use commands::acl_log::{Attempt, Refused};
 use commands::error::Way;
-use commands::Session;
 use config::{Config, TlsAuthClients, TlsUserField};
 use http::{Request, Response, Status};
 use std::net::SocketAddr;

@@ -28,11 +28,11 @@ use crate::listening;
 use commands::facts::NodeFacts;
 use http::Roster;
 use routes::Routes;
-use runtime::control::{spawn_executor, Ctx, ListenOptions, Task, TcpListener};
+use runtime::control::{Ctx, ListenOptions, Task, TcpListener, spawn_executor};
 use std::cell::RefCell;
 use std::error::Error;
 use std::rc::Rc;
-use std::sync::{mpsc, Arc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 /// The most connections. One more ends another one ([`Roster`]).

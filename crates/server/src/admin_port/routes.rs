@@ -1,7 +1,7 @@
 //! Gives each request its response.
 
 use super::console::Console;
-use super::login::{log_in, Peer};
+use super::login::{Peer, log_in};
 use super::turns::Turns;
 use super::{Client, Node};
 use crate::health::Verdict;

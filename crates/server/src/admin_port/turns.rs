@@ -1,6 +1,6 @@
 //! Lets a number of tasks of one executor work at once. The others wait for their turn.
 
-use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
+use runtime::mailbox::{Notify, Receiver, Sender, mailbox};
 use std::cell::RefCell;
 
 /// A mailbox with one message for each task that works.
@@ -25,6 +25,6 @@ impl Turns {
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        self.0 .1.borrow_mut().try_pop();
+        self.0.1.borrow_mut().try_pop();
     }
 }

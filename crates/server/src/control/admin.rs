@@ -26,7 +26,7 @@ mod users;
 
 pub use indexes::SharedIndexes;
 pub use published::Published;
-pub use settings::{lay_over as lay_cluster_settings_over, SharedSettings};
+pub use settings::{SharedSettings, lay_over as lay_cluster_settings_over};
 pub use users::load_at_start as load_users_at_start;
 
 use super::certificates;
@@ -50,7 +50,7 @@ use node::{ControlRequest, FromControl};
 use peer_client::Purpose;
 use resp::{Args, Reply};
 use runtime::clock::mono_us;
-use runtime::control::{replace_file, spawn_executor, Ctx, Durability, Executor, ExecutorError, Worker};
+use runtime::control::{Ctx, Durability, Executor, ExecutorError, Worker, replace_file, spawn_executor};
 use runtime::data::ListenerChange;
 use runtime::mailbox::{Receiver, Sender};
 use runtime::memory_limit::MemoryLimits;
@@ -424,12 +424,12 @@ impl Admin {
             error.write(&mut reply);
             return self.answer(core, refused.conn, reply).await;
         }
-        if actions.contains(&ControlAction::PublishConfig) {
-            if let Err(error) = self.change_machine(cx, &mut config, args).await {
-                reply.clear();
-                commands::CommandError::config_set(&error).write(&mut reply);
-                return self.answer(core, request.conn, reply).await;
-            }
+        if actions.contains(&ControlAction::PublishConfig)
+            && let Err(error) = self.change_machine(cx, &mut config, args).await
+        {
+            reply.clear();
+            commands::CommandError::config_set(&error).write(&mut reply);
+            return self.answer(core, request.conn, reply).await;
         }
         let (mut awaited, mut done) = (None, Ok(()));
         for action in actions {

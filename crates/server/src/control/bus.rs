@@ -42,8 +42,8 @@ use crate::messages::{ForCluster, ForExports, Inbound, Membership, ToAdmin, ToBu
 use clock::Clock;
 use cluster::balance::Memory;
 use cluster::{Cluster, LinkId, LogLevel, Output, RoutingMap};
-use commands::facts::NodeFacts;
 use commands::Published;
+use commands::facts::NodeFacts;
 use config::Config;
 use holds::{Holds, Question};
 use keys::Purpose;
@@ -58,7 +58,7 @@ use relay_check::RelayCheck;
 use requests::Requests;
 use runtime::clock::{boot_us, mono_us};
 use runtime::control::{
-    lock_file, replace_reserved_file, spawn_executor, Ctx, Durability, Executor, FileLock, ListenOptions,
+    Ctx, Durability, Executor, FileLock, ListenOptions, lock_file, replace_reserved_file, spawn_executor,
 };
 use runtime::mailbox::{Receiver, Sender};
 use saves::Saves;

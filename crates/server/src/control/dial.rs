@@ -1,12 +1,12 @@
 //! Connects to the client port of another node, and moves the bytes of a [`Client`]. The decisions are those of `peer_client`.
 
-use super::stream::{tls_to, Stream};
+use super::stream::{Stream, tls_to};
 use crate::encryption::Tls;
 use config::Config;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use peer_client::{Client, Failure, Patience, Polled, Purpose};
 use runtime::clock::mono_us;
-use runtime::control::{look_up, Ctx, TcpStream};
+use runtime::control::{Ctx, TcpStream, look_up};
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;

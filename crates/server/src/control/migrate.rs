@@ -13,12 +13,12 @@
 //!
 //! `commands::migrate` makes the commands and reads the answers.
 
-use crate::control::dial::{address_of, Dialer, Exchange};
+use crate::control::dial::{Dialer, Exchange, address_of};
 use crate::control::stream::Stream;
 use crate::messages::Inbound;
+use commands::CommandError;
 use commands::facts::StopDeadline;
 use commands::migrate::{Dialogue, Migration, Parcel};
-use commands::CommandError;
 use node::{FromControl, Shipment, Shipped};
 use peer_client::{Client, Failure, Patience};
 use runtime::control::Ctx;

@@ -1,10 +1,10 @@
 //! Makes a link to the primary for a core that relays a client: connects, does the handshake of TLS, and logs in.
 
-use super::dial::{address_of, Dialer, Exchange};
+use super::dial::{Dialer, Exchange, address_of};
 use crate::encryption::Tls;
 use crate::messages::{Dialed, Inbound};
 use config::Config;
-use peer_client::{login_of_node, Client, Patience, Purpose};
+use peer_client::{Client, Patience, Purpose, login_of_node};
 use relay::Failure;
 use runtime::control::Ctx;
 use runtime::mailbox::Sender;

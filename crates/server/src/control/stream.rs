@@ -20,7 +20,7 @@ pub use sessions::{tls_for_admin_port, tls_for_bus, tls_to};
 
 use cipher::{Cipher, SharedCipher};
 use futures_lite::io::{AsyncRead, AsyncWrite};
-use futures_lite::{ready, AsyncReadExt, AsyncWriteExt};
+use futures_lite::{AsyncReadExt, AsyncWriteExt, ready};
 use runtime::control::TcpStream;
 use sessions::Session;
 use std::io;
@@ -181,7 +181,7 @@ impl Stream {
             let length = match self.read(&mut buffer).await {
                 Ok(0) => return Err(session.error_at_end()),
                 Err(error) if error.kind() == io::ErrorKind::ConnectionReset => {
-                    return Err(session.error_at_end())
+                    return Err(session.error_at_end());
                 }
                 other => other?,
             };

@@ -24,7 +24,7 @@ mod sync_commit;
 
 use super::active_cores::LoadWatch;
 use super::encrypted::{End, Handshakes, Link, Links};
-use super::gather::{Gather, GATHER_US};
+use super::gather::{GATHER_US, Gather};
 use super::lines::Lines;
 use super::load::Load;
 use super::memory_ledger::MemoryAccount;
@@ -37,7 +37,7 @@ use crate::encryption::Tls;
 use crate::health::Verdict;
 use crate::listening::ClearPorts;
 use crate::messages::{Inbound, ToAdmin, ToBus, ToHub};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use cluster::LogLevel;
 use cross_core::order::Order;
 use node::TICK_MS;

@@ -3,9 +3,9 @@
 
 use super::memory_ledger::MemoryLedger;
 use node::BusLoad;
-use replication::sync::Confirmed;
 use replication::Commit;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicU8, Ordering};
+use replication::sync::Confirmed;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::task::{Poll, Waker};
 

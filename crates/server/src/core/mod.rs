@@ -12,5 +12,5 @@ mod owner;
 mod page_release;
 mod snapshot_pace;
 
-pub use app::{commands_now, App, State};
+pub use app::{App, State, commands_now};
 pub use owner::{Owner, Sleepers};

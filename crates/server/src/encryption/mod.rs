@@ -10,7 +10,7 @@
 mod settings;
 mod throttle;
 
-pub use settings::{is_wanted, Loaded};
+pub use settings::{Loaded, is_wanted};
 
 use commands::facts::{CertificateFacts, Certificates};
 use config::{Config, TlsUserField};

@@ -7,10 +7,10 @@
 //! 2. One question is with the cores at a time. While a core hangs, probes wait in the kernel's backlog until they give up.
 //! 3. The thread keeps [`SPARE_FILES`]. A node that is out of descriptors still serves its clients, and is alive.
 
-use super::{ask, PAUSE};
+use super::{PAUSE, ask};
 use crate::assembly::Access;
 use config::Config;
-use rustix::event::{poll, PollFd, PollFlags};
+use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
 use std::io::{self, Write};
 use std::os::linux::net::SocketAddrExt;

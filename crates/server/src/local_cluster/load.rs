@@ -4,9 +4,9 @@
 //! rises and falls. All keys begin with `demo:`, and their number and sizes are bounded. The thread follows redirections,
 //! goes on after a failover, and ends with the launcher.
 
-use super::node::{connect, Connection};
-use resp::{read_response, write_command, Response};
-use slot::{slot_of, SLOT_COUNT};
+use super::node::{Connection, connect};
+use resp::{Response, read_response, write_command};
+use slot::{SLOT_COUNT, slot_of};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::f64::consts::TAU;

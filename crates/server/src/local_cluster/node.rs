@@ -5,8 +5,8 @@
 
 use super::admin_ports;
 use super::view::View;
-use resp::{read_response, write_command, Response};
-use rustix::process::{kill_process, Pid, Signal};
+use resp::{Response, read_response, write_command};
+use rustix::process::{Pid, Signal, kill_process};
 use std::error::Error;
 use std::ffi::OsString;
 use std::fs::{self, File};

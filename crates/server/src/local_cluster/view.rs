@@ -126,7 +126,7 @@ pub fn consequence(lost: u16, roles: &Roles, running: &BTreeSet<u16>) -> String 
     let slots = match roles.get(&lost) {
         Some(Role::Primary { slots: slots @ 1.. }) => slots,
         Some(Role::Replica { of }) => {
-            return format!("The node was a replica of {of}, which goes on without it.")
+            return format!("The node was a replica of {of}, which goes on without it.");
         }
         _ => return "The node had no slots.".into(),
     };

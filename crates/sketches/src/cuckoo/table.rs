@@ -42,7 +42,7 @@ impl Table {
 
     /// Returns the cells of both buckets of an item.
     #[inline]
-    fn buckets(&self, item: Item) -> impl Iterator<Item = usize> {
+    fn buckets(&self, item: Item) -> impl Iterator<Item = usize> + use<> {
         self.bucket(item).chain(self.bucket(item.other()))
     }
 

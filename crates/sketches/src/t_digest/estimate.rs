@@ -12,7 +12,7 @@
 //!
 //! The observations of two heavy centroids are taken to spread evenly between them, also past single observations that lie there.
 
-use super::{between, Centroid, TDigest};
+use super::{Centroid, TDigest, between};
 
 /// A corner of the line.
 #[derive(Clone, Copy)]

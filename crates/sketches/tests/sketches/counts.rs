@@ -4,7 +4,7 @@ use crate::support::{any, fields, item, reloaded, uniform};
 use datatypes::extension::Value;
 use proptest::collection::vec;
 use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
-use sketches::{count_min, top_k, CountMin, Refused, TopK};
+use sketches::{CountMin, Refused, TopK, count_min, top_k};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub fn top_k(k: u32, width: u32, depth: u32, decay: f64) -> TopK {

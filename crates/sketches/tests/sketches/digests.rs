@@ -3,7 +3,7 @@
 use crate::support::{any, check_estimates, fields, reloaded, uniform};
 use datatypes::extension::Value;
 use proptest::collection::vec;
-use proptest::prelude::{prop_assert, prop_assert_eq, prop_oneof, proptest, Just, Strategy};
+use proptest::prelude::{Just, Strategy, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use sketches::{Refused, TDigest};
 
 pub fn digest(compression: u32, values: &[f64]) -> TDigest {

@@ -5,7 +5,7 @@ use datatypes::extension::Value;
 use proptest::collection::vec;
 use proptest::prelude::{prop_assert, prop_assert_eq, proptest};
 use sketches::chunks::{self, BadChunk, Chunked};
-use sketches::{bloom, cuckoo, Bloom, Cuckoo, Refused, MAX_ARRAY};
+use sketches::{Bloom, Cuckoo, MAX_ARRAY, Refused, bloom, cuckoo};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub fn bloom(error_rate: f64, capacity: u64, expansion: u32) -> Bloom {

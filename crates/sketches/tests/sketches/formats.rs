@@ -5,7 +5,7 @@ use crate::digests::digest;
 use crate::filters::{bloom, cuckoo};
 use crate::support::{any, fields, item, load};
 use datatypes::extension::{Format, Invalid, ReadField, Value};
-use sketches::{chunks, Bloom, CountMin, Cuckoo, TDigest, TopK};
+use sketches::{Bloom, CountMin, Cuckoo, TDigest, TopK, chunks};
 
 fn hex(text: &str) -> Vec<u8> {
     (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).unwrap()).collect()
@@ -106,12 +106,9 @@ fn a_t_digest_gets_the_observation_back_that_redis_stack_does_not_store() {
 fn a_top_k_sketch_of_redis_loads_after_an_increment_of_0() {
     let stored = "1 1 1 0.9 x17f53cf200000000 x17f53cf201000000908265be507f00000000000000000000 x6100";
     let kind = &sketches::top_k::KIND;
-    assert!(load(kind, kind.formats[0], parse(stored))
-        .unwrap()
-        .downcast::<TopK>()
-        .unwrap()
-        .list()
-        .is_empty());
+    assert!(
+        load(kind, kind.formats[0], parse(stored)).unwrap().downcast::<TopK>().unwrap().list().is_empty()
+    );
 }
 
 #[test]

@@ -4,7 +4,7 @@
 
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, ReadField, Value};
 use sketches::chunks::{self, Chunked};
-use sketches::{bloom, count_min, cuckoo, t_digest, top_k, Bloom, CountMin, Cuckoo, TDigest, TopK};
+use sketches::{Bloom, CountMin, Cuckoo, TDigest, TopK, bloom, count_min, cuckoo, t_digest, top_k};
 
 /// A room that has every size.
 pub fn any(_: usize) -> bool {

@@ -6,7 +6,7 @@
 //! waits.
 
 use crate::model::Op;
-use crate::world::{Failure, World, KEYS};
+use crate::world::{Failure, KEYS, World};
 use node::Random;
 use slot::home_of;
 use std::collections::VecDeque;

@@ -9,7 +9,7 @@
 
 use crate::history::Event;
 use crate::model::{Answer, Key, Op, Outcome};
-use crate::world::{catch_panic, Failure, World};
+use crate::world::{Failure, World, catch_panic};
 use node::Random;
 
 const TWINS: [Key; 3] = ["a", "b", "e"];

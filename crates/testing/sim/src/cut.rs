@@ -1,12 +1,12 @@
 //! Checks a cut while commands are running (rule R2): the snapshot has to have the keys at the cut, and together with the log
 //! after it the final keys.
 
-use crate::model::{joined, sorted, text, State};
+use crate::model::{State, joined, sorted, text};
 use apply::FileWriter;
 use commands::TypeLimits;
 use node::{Cut, Sealed, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally};
-use rdb::file::{EntryReader, Origin};
 use rdb::Value;
+use rdb::file::{EntryReader, Origin};
 use std::collections::BTreeMap;
 
 /// The cut of a run. There is at most one.

@@ -2,10 +2,10 @@
 //! before the second fault. One process runs at a time.
 
 use crate::Options;
-use sim::fleet::Pairs;
 use sim::Failure;
+use sim::fleet::Pairs;
 use std::os::unix::process::ExitStatusExt;
-use std::process::{exit, ExitStatus};
+use std::process::{ExitStatus, exit};
 
 pub fn run(seed: u64, options: &Options) -> Result<(), Failure> {
     if !Pairs::name_of_seed(seed).contains(&options.first) {

@@ -4,7 +4,7 @@
 //! which stay. So the node always has the same number of keys, and the same strings.
 
 use crate::listeners::{heard, new_world};
-use crate::world::{catch_panic, Failure, World};
+use crate::world::{Failure, World, catch_panic};
 
 const WORKERS: usize = 3;
 /// The hash tags between which the lists move.

@@ -54,12 +54,12 @@ mod users;
 mod votes;
 mod writer;
 
+use crate::Failure;
 use crate::model::Answer;
 use crate::world::catch_panic;
-use crate::Failure;
 use atomic_moves::Aim;
 use connection::Connection;
-pub use failovers::{run_failovers, run_mass_failure, Pairs};
+pub use failovers::{Pairs, run_failovers, run_mass_failure};
 use guests::Guests;
 use host::Host;
 use losses::Holdings;
@@ -68,7 +68,7 @@ use runtime::simulated::{Crash, World};
 use settings::Settings;
 use std::collections::{BTreeMap, BTreeSet};
 use sync::SyncState;
-pub use sync::{run_group_commit, run_small, Plot, SyncRun, SYNC_CANARIES};
+pub use sync::{Plot, SYNC_CANARIES, SyncRun, run_group_commit, run_small};
 use votes::Votes;
 use writer::Writer;
 

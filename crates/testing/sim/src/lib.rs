@@ -29,7 +29,7 @@ pub mod results;
 mod shipping;
 pub mod world;
 
-pub use world::{run, run_crossing, run_linked_keys, run_with_long_hold, run_with_tight_budget, Failure};
+pub use world::{Failure, run, run_crossing, run_linked_keys, run_with_long_hold, run_with_tight_budget};
 
 /// Runs the workloads of one node for a seed, on cores that park and wake all the time.
 pub fn run_with_parking(seed: u64) -> Result<(), Failure> {

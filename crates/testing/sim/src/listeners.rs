@@ -8,8 +8,8 @@
 //! 3. A cache that sees a value has been told before of all of its keys that the writer changed earlier.
 //! 4. A second subscriber gets the events of all writers in the same order as the first, also while both move between cores.
 
-use crate::model::{text, Key, Op};
-use crate::world::{catch_panic, new_core_of, Failure, World};
+use crate::model::{Key, Op, text};
+use crate::world::{Failure, World, catch_panic, new_core_of};
 use commands::facts::NodeFacts;
 use node::Random;
 use std::collections::VecDeque;

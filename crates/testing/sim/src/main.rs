@@ -2,10 +2,10 @@
 
 mod enumeration;
 
-use canary::{with_bug, Bug};
+use canary::{Bug, with_bug};
 use clap::{Parser, ValueEnum};
-use sim::fleet::{self, Pairs, Plot, Summary, SyncRun, SYNC_CANARIES};
 use sim::Failure;
+use sim::fleet::{self, Pairs, Plot, SYNC_CANARIES, Summary, SyncRun};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 

@@ -10,7 +10,7 @@
 
 use crate::history::Event;
 use crate::model::{Answer, Key, Op, Outcome};
-use crate::world::{conn, Failure, World};
+use crate::world::{Failure, World, conn};
 use node::Core;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -95,11 +95,7 @@ impl World {
 
     /// Returns a timeout in milliseconds; 0 is for ever. A run takes about twenty milliseconds.
     fn timeout(&mut self) -> u64 {
-        if self.random.below(2) == 0 {
-            0
-        } else {
-            1 + self.random.below(8)
-        }
+        if self.random.below(2) == 0 { 0 } else { 1 + self.random.below(8) }
     }
 
     fn all_events(&self) -> impl Iterator<Item = &Event> {

@@ -5,7 +5,7 @@
 
 use crate::client::encode;
 use crate::listeners::{heard, new_world};
-use crate::world::{catch_panic, Failure, World};
+use crate::world::{Failure, World, catch_panic};
 
 const TASKS: usize = 6;
 /// The ways in which a worker announces the result in `KEY`. The last one relies on keyspace events.

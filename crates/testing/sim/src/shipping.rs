@@ -2,9 +2,9 @@
 
 use crate::model::{Outcome, State};
 use crate::world::replay::add_keys;
-use crate::world::{conn, new_core, World};
-use commands::migrate::Dialogue;
+use crate::world::{World, conn, new_core};
 use commands::CommandError;
+use commands::migrate::Dialogue;
 use node::{FromControl, Shipment, Shipped};
 use std::sync::Arc;
 

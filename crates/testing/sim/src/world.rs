@@ -19,13 +19,13 @@ mod tight_budget;
 mod variables;
 mod workload;
 
-use crate::client::{encode_op, Client};
+use crate::client::{Client, encode_op};
 use crate::cut::{self, CUT};
 use crate::history::linearize;
 use crate::model::{Key, Op};
 use crate::queues;
-use commands::facts::NodeFacts;
 use commands::Now;
+use commands::facts::NodeFacts;
 use cross_core::order::Order;
 use hold::Hold;
 use node::{
@@ -36,7 +36,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-pub use crossing::{run_crossing, Crossing, Way, CROSSINGS};
+pub use crossing::{CROSSINGS, Crossing, Way, run_crossing};
 pub use linked_keys::run_linked_keys;
 pub use long_hold::run_with_long_hold;
 pub use parking::PARKING;

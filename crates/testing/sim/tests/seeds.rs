@@ -1,9 +1,9 @@
 //! Runs a small fixed set of seeds in every test run, in chunks that run side by side. `make sim` runs more seeds.
 
 use commands::statistics::WaitReason;
-use sim::fleet::{self, Pairs, Plot, Summary, SyncRun, SYNC_CANARIES};
-use sim::world::{Way, COMPRESSING, CROSSINGS};
 use sim::Failure;
+use sim::fleet::{self, Pairs, Plot, SYNC_CANARIES, Summary, SyncRun};
+use sim::world::{COMPRESSING, CROSSINGS, Way};
 
 /// How long a cluster runs here, and a node with a failing disk; seconds of simulated time.
 const CLUSTER_S: u64 = 120;
@@ -289,9 +289,9 @@ fn all_nodes_have_the_same_users_after_faults() {
 
 #[test]
 fn all_nodes_have_the_same_directives_and_libraries_after_faults() {
-    assert!(run_all([0, 1, 22], |seed| fleet::run_settings(seed, 50))
-        .iter()
-        .any(|run| run.promises_checked > 0));
+    assert!(
+        run_all([0, 1, 22], |seed| fleet::run_settings(seed, 50)).iter().any(|run| run.promises_checked > 0)
+    );
 }
 
 #[test]
@@ -524,7 +524,7 @@ fn without_sync_commit_the_same_checks_find_lost_writes_and_stale_reads() {
 /// Tests that the checkers find planted bugs. `make canary` runs these alone.
 mod canary {
     use super::*;
-    use ::canary::{with_bug, Bug};
+    use ::canary::{Bug, with_bug};
 
     /// Runs seeds with a bug until one fails. Panics unless one does, with one of these `signs` in its first line, and passes
     /// without the bug.
@@ -688,8 +688,8 @@ mod canary {
     fn assert_found_in_pairs(bug: Bug, seed: u64, second: &str, sign: &str) {
         let run = |seed| {
             let pairs = Pairs::of(seed)?;
-            let result = pairs.ending_with(second).try_for_each(|number| pairs.run(number).map(drop));
-            result
+
+            pairs.ending_with(second).try_for_each(|number| pairs.run(number).map(drop))
         };
         assert_found(bug, seed..seed + 1, run, &[sign]);
     }

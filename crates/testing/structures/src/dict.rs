@@ -2,7 +2,7 @@
 
 use crate::draw::{Draw, Elements};
 use crate::scan::Scan;
-use datatypes::dict::{keyed_hash, Dict};
+use datatypes::dict::{Dict, keyed_hash};
 use datatypes::gather::Gathering;
 use std::collections::{BTreeMap, BTreeSet};
 

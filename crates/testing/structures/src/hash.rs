@@ -4,7 +4,7 @@ use crate::copies;
 use crate::draw::{Draw, Elements};
 use crate::scan::Scan;
 use crate::upkeep::Upkeep;
-use datatypes::hash::{ExpirySet, Hash, IncrementError, Limits, Persisted, SetExpiry, LATEST_EXPIRY};
+use datatypes::hash::{ExpirySet, Hash, IncrementError, LATEST_EXPIRY, Limits, Persisted, SetExpiry};
 use datatypes::listpack::Item;
 use fastrand::Rng;
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,9 +6,9 @@ use crate::copies;
 use crate::draw::Draw;
 use datatypes::extension::{Extension, Field, Loaded, ReadField};
 use fastrand::Rng;
-use json::{Arithmetic, Budget, Condition, Error, Fragment, Json, Number, Origin, Path, Plan, Write, KIND};
+use json::{Arithmetic, Budget, Condition, Error, Fragment, Json, KIND, Number, Origin, Path, Plan, Write};
 use model::Model::{Boolean, Container, Integer, Text};
-use model::{any_name, any_string, quoted, Change, Model};
+use model::{Change, Model, any_name, any_string, quoted};
 
 /// Sizes of values, on both sides of those of a group, of an item in a run, and of a record.
 const SIZES: [usize; 10] = [4, 4, 30, 30, 250, 500, 1500, 3000, 9000, 25_000];
@@ -129,7 +129,7 @@ impl Repeated {
             }
             (0..6, Container(false, _)) => {
                 let small: Vec<Model> = (1..width).map(|_| Model::any(4, &mut self.rng)).collect();
-                let index = Some(at).filter(|_| self.place != 1);
+                let index = (self.place != 1).then_some(at);
                 (Selector::Itself, Change::Insert(index, [vec![self.value()], small].concat()))
             }
             (6, Container(false, _)) => (Selector::Itself, Change::Pop(at)),

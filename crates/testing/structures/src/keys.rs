@@ -22,11 +22,11 @@ pub use value::{Record, Value};
 use crate::draw::Draw;
 use cores::{Cores, DATABASES};
 use keyspace::{
-    locate_in, Access, AccessClock, Cursor, Demand, Key, Keyspace, OwnedValue, Pin, Pinned, Victims, View,
-    Worth,
+    Access, AccessClock, Cursor, Demand, Key, Keyspace, OwnedValue, Pin, Pinned, Victims, View, Worth,
+    locate_in,
 };
 use removed::{Name, Unnamed, Unread};
-use slot::{slot_of, Slot, SLOTS_IN_A_ROW};
+use slot::{SLOTS_IN_A_ROW, Slot, slot_of};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The keys of a database, each with the number of the command that has made it.

@@ -8,8 +8,8 @@ use datatypes::extension::{Extension, Field, Fields, Loaded, ReadField, Value};
 use fastrand::Rng;
 use std::collections::BTreeMap;
 use timeseries::{
-    Added, Aggregator, Buckets, Change, Compacted, IfLost, Options, Policy, Refused, Rule, Sample, Series,
-    KIND, LATEST_TIME,
+    Added, Aggregator, Buckets, Change, Compacted, IfLost, KIND, LATEST_TIME, Options, Policy, Refused, Rule,
+    Sample, Series,
 };
 
 const AGGREGATORS: &str =
@@ -90,11 +90,7 @@ impl Compaction {
     /// Returns a time in the first bucket that a change from this time on may reach.
     fn earliest_changed(&self, from: u64) -> u64 {
         let before = || self.all.range(..from).rfind(is_number).map_or(0, |(time, _)| *time);
-        if self.aggregator == Aggregator::Twa {
-            before()
-        } else {
-            from
-        }
+        if self.aggregator == Aggregator::Twa { before() } else { from }
     }
 
     /// Returns whether a bucket may have this value. One that was there before the rule counts all its samples, or the later ones.
@@ -435,7 +431,7 @@ impl Life {
 }
 
 /// Returns a source of values: one number, a slow gauge, or noise, with no, some or only NaN.
-fn values(draw: &mut Draw) -> impl FnMut() -> f64 {
+fn values(draw: &mut Draw) -> impl FnMut() -> f64 + use<> {
     let (kind, nans, mut rng): (_, u8, Rng) =
         (draw.below(4), draw.pick(&[0, 0, 0, 0, 1, 50, 99, 100]), draw.rng());
     let mut gauge = f64::from(rng.i8(..));
@@ -453,11 +449,7 @@ fn values(draw: &mut Draw) -> impl FnMut() -> f64 {
 
 /// Returns what a client's change asks for, or seldom what that of a primary does.
 fn if_lost(draw: &mut Draw) -> IfLost {
-    if draw.below(16) == 15 {
-        IfLost::Skip
-    } else {
-        IfLost::Refuse
-    }
+    if draw.below(16) == 15 { IfLost::Skip } else { IfLost::Refuse }
 }
 
 fn options(draw: &mut Draw, step: u64, is_plain: bool) -> Options {
@@ -466,7 +458,7 @@ fn options(draw: &mut Draw, step: u64, is_plain: bool) -> Options {
         retention: draw.size(1 << 13) as u64 * draw.below(3) as u64 * step,
         chunk_size: draw.pick(&[4096, 48, 128, 1024, 1 << 20]),
         is_plain,
-        policy: Some(draw.pick(&POLICIES)).filter(|_| draw.below(4) < 3),
+        policy: (draw.below(4) < 3).then(|| draw.pick(&POLICIES)),
         ignored_time: if ignores { 2 * step } else { 0 },
         ignored_value: if ignores { 0.5 } else { 0.0 },
     }

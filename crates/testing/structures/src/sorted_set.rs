@@ -19,11 +19,7 @@ type Element = (Vec<u8>, f64);
 /// Returns a number that has the order of a score. 0 and -0 are one score.
 fn order_of(score: f64) -> i64 {
     let bits = (score + 0.0).to_bits() as i64;
-    if bits < 0 {
-        bits ^ i64::MAX
-    } else {
-        bits
-    }
+    if bits < 0 { bits ^ i64::MAX } else { bits }
 }
 
 #[derive(Default)]
@@ -239,11 +235,7 @@ impl Life {
 
         // A range of members has a meaning only in a set of one score.
         let bound = |member, excludes| {
-            if excludes {
-                LexBound::Excluding(member)
-            } else {
-                LexBound::Including(member)
-            }
+            if excludes { LexBound::Excluding(member) } else { LexBound::Including(member) }
         };
         let range = LexRange { min: bound(low, above_min), max: bound(high, below_max) };
         let by_member = set.ranks_by_lex(&range, draw.flag());

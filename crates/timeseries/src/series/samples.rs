@@ -6,7 +6,7 @@
 use super::tree::{Extent, Tree};
 use crate::aggregate::Summary;
 use crate::chunk::{Chunk, End};
-use crate::{Sample, LATEST_TIME};
+use crate::{LATEST_TIME, Sample};
 use datatypes::gather::Gathering;
 use std::ops::Range;
 

@@ -8,9 +8,9 @@
 //! 3. A node has the [`Extent`] of its chunks. Its figures are computed on demand, and kept until a chunk below it changes.
 //! 4. A copy of a tree shares the nodes. A change copies those on its path.
 
+use crate::Sample;
 use crate::aggregate::Summary;
 use crate::chunk::Chunk;
-use crate::Sample;
 use datatypes::footprint::{allocated, of_shared};
 use datatypes::gather::Gathering;
 use std::sync::Arc;

@@ -8,8 +8,8 @@
 
 use super::Side;
 use aws_lc_sys as sys;
-use std::ffi::{c_int, c_long, c_uint, c_ulong, CStr};
-use std::ptr::{null_mut, NonNull};
+use std::ffi::{CStr, c_int, c_long, c_uint, c_ulong};
+use std::ptr::{NonNull, null_mut};
 
 /// An object of AWS-LC, and the function that frees it.
 struct Owned<T>(NonNull<T>, unsafe extern "C" fn(*mut T));

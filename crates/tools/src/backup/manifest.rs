@@ -2,10 +2,10 @@
 //!
 //! The file is written last. It names every other file with its length and its SHA-256.
 
-use crate::members::{ranges, Primary};
+use crate::members::{Primary, ranges};
 use crate::output::create;
 use crate::progress::Progress;
-use crate::snapshot::{hexadecimal, Received};
+use crate::snapshot::{Received, hexadecimal};
 use chrono::{DateTime, SecondsFormat, Utc};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

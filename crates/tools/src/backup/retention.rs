@@ -96,7 +96,7 @@ pub fn is_of_series(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::manifest::{tests::file, BackupFile};
+    use crate::backup::manifest::{BackupFile, tests::file};
     use std::time::Duration;
 
     fn day(number: u64) -> String {

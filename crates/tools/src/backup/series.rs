@@ -11,8 +11,8 @@
 //! [`retention`](super::retention) decides which backups are removed.
 
 use super::remote::Remote;
-use super::retention::{is_of_series, name_at, rotate, Listing, Rotation};
-use super::{begin_directory, finish_directory, manifest, write, Manifest, Options};
+use super::retention::{Listing, Rotation, is_of_series, name_at, rotate};
+use super::{Manifest, Options, begin_directory, finish_directory, manifest, write};
 use crate::check::check_backup;
 use crate::output::{create, refuse_unless_local, with_ending};
 use crate::terminal::{say, warn};

@@ -1,7 +1,7 @@
 //! What an RDB file has: who has written it, keys by type, functions.
 
 use super::estimate::Estimate;
-use crate::key_reader::{library_name, Found, KeyReader, Stop};
+use crate::key_reader::{Found, KeyReader, Stop, library_name};
 use crate::terminal::printable;
 use chrono::{DateTime, SecondsFormat, Utc};
 use indicatif::ProgressBar;

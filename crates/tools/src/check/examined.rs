@@ -2,14 +2,14 @@
 
 use super::commands::Commands;
 use super::contents::Contents;
-use super::damage::{locate, DamageOffsets};
-use super::targets::{replication_id, Target};
+use super::damage::{DamageOffsets, locate};
+use super::targets::{Target, replication_id};
 use crate::key_reader::LONGEST_STRING;
 use crate::progress::Progress;
 use crate::terminal::printable_message;
 use aof::{Check, FileReport, Found, Read, Repair, Survey};
-use rdb::file::{may_be_end_mark, Inspector, LeftOut, END_MARK};
 use rdb::Corrupt;
+use rdb::file::{END_MARK, Inspector, LeftOut, may_be_end_mark};
 use std::error::Error;
 use std::ffi::OsStr;
 use std::fs::File;
@@ -80,7 +80,7 @@ fn survey(mut check: Check, directory: &Path, progress: &Progress) -> io::Result
                     return Err(io::Error::new(
                         error.kind(),
                         printable_message(format!("{}: {error}", path.display())),
-                    ))
+                    ));
                 }
             }
         }

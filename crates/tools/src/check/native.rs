@@ -1,9 +1,9 @@
 //! Checking and repairing snapshots in the native format of Ringslot.
 
 use super::contents::Contents;
-use super::repair::{write_whole_keys, RepairOptions};
+use super::repair::{RepairOptions, write_whole_keys};
 use super::targets::Target;
-use crate::native_reader::{is_native, read, Damage};
+use crate::native_reader::{Damage, is_native, read};
 use crate::progress::Progress;
 use crate::terminal::say;
 use rdb::file::{FIELD_EXPIRY, PRODUCERS};

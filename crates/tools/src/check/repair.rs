@@ -10,15 +10,15 @@ use crate::key_reader::{KeyReader, Stop};
 use crate::output::{create, sync_directory_of, with_ending};
 use crate::rdb_writer::RdbWriter;
 use crate::terminal::{ask, say};
-use aof::{blank, Manifest, Repair};
-use rdb::file::{LeftOut, FIELD_EXPIRY, PRODUCERS};
+use aof::{Manifest, Repair, blank};
 use rdb::FIRST_VALKEY_VERSION;
+use rdb::file::{FIELD_EXPIRY, LeftOut, PRODUCERS};
 use std::error::Error;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{fchown, FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 
 /// Bytes that are read or written at once.

@@ -3,8 +3,8 @@
 use crate::key_reader::Found;
 use crate::terminal::quoted;
 use commands::indexing::Catalog;
-use rdb::file::{holds_producers, ARRAYS, FIELD_EXPIRY, PRODUCERS};
 use rdb::Value;
+use rdb::file::{ARRAYS, FIELD_EXPIRY, PRODUCERS, holds_producers};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -118,7 +118,9 @@ impl fmt::Display for Warnings {
                 Reason::Array => format!(
                     "{count} keys are arrays. Valkey, and Redis before 8.8, refuse the whole file. SCAN with `TYPE array` finds all of them."
                 ),
-                Reason::Unreadable => format!("{count} keys have values that Ringslot cannot read, and may be damaged."),
+                Reason::Unreadable => {
+                    format!("{count} keys have values that Ringslot cannot read, and may be damaged.")
+                }
                 Reason::FieldExpiry => format!(
                     "The fields of {count} hashes expire, and version {version} cannot say that: there they stay for ever. \
                      Version 12 can, for Redis 7.4 and later, and version 80, for Valkey 9."
@@ -127,7 +129,9 @@ impl fmt::Display for Warnings {
                     "{count} streams remember their producers, and version {version} cannot say that: there a message that is \
                      sent again is added again. Version 13 can, for Redis 8.6 and later."
                 ),
-                Reason::Index => format!("Redis and Valkey skip {count} indexes and aliases. Create them there again."),
+                Reason::Index => {
+                    format!("Redis and Valkey skip {count} indexes and aliases. Create them there again.")
+                }
             };
             let more = if *count > names.len() { ", ..." } else { "" };
             writeln!(f, "WARNING: {text}\n    {}{more}", names.join(", "))?;

@@ -1,8 +1,8 @@
 //! The settings of ringslot-backup.service.
 
+use super::INSTALLED;
 use super::layout::Layout;
 use super::secrets::{Secrets, User};
-use super::INSTALLED;
 
 /// Reads the place to which backups are copied. systemd and shells have to take it as one word.
 pub fn remote(text: &str) -> Result<String, &'static str> {

@@ -1,7 +1,7 @@
 //! The file for HAProxy: deploy/haproxy.cfg with the addresses of a set-up.
 
-use super::host::{Endpoint, Host};
 use super::Options;
+use super::host::{Endpoint, Host};
 
 const EXAMPLE: &str = include_str!("../../../../deploy/haproxy.cfg");
 /// The example's addresses follow this text.

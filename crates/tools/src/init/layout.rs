@@ -2,8 +2,8 @@
 //!
 //! A cluster that would not outlast the loss of any one host is refused.
 
-use super::host::{Host, USUAL_PORT};
 use super::Options;
+use super::host::{Host, USUAL_PORT};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 
@@ -58,7 +58,9 @@ impl<'a> Layout<'a> {
         check_ports(options, port, on_each)?;
         let percent = options.maxmemory.as_deref().and_then(|it| it.strip_suffix('%')?.parse::<u16>().ok());
         if percent.is_some_and(|percent| on_each > 1 && percent.saturating_mul(on_each) > 100) {
-            return Err(format!("--maxmemory is the limit of each node, and the {on_each} nodes of a host would get more than 100%."));
+            return Err(format!(
+                "--maxmemory is the limit of each node, and the {on_each} nodes of a host would get more than 100%."
+            ));
         }
         let of_host = |(index, host)| {
             (0..on_each).map(move |step| Node {
@@ -108,11 +110,7 @@ impl<'a> Layout<'a> {
     }
 
     pub fn scheme(&self) -> &'static str {
-        if self.options.tls {
-            "rediss"
-        } else {
-            "redis"
-        }
+        if self.options.tls { "rediss" } else { "redis" }
     }
 
     /// Returns the URL for applications.

@@ -1,9 +1,9 @@
 //! The configuration file of a node. docs/manual/production.md shows one, and a test compares the two.
 
+use super::INSTALLED;
 use super::host::Host;
 use super::layout::{Layout, Node};
 use super::secrets::{Secrets, User};
-use super::INSTALLED;
 
 /// Returns the text of a node's file.
 pub fn text(layout: &Layout<'_>, node: &Node<'_>, secrets: &Secrets) -> String {
@@ -135,7 +135,9 @@ fn data(layout: &Layout<'_>, node: &Node<'_>) -> String {
     let cores = if node.is_witness { Some(1) } else { layout.options.cores };
     let fsync = match layout.options.no_sync_commit {
         true => "",
-        false => "# A write waits for the disk, so a power loss loses none that was acknowledged.\nappendfsync always\n",
+        false => {
+            "# A write waits for the disk, so a power loss loses none that was acknowledged.\nappendfsync always\n"
+        }
     };
     format!(
         "# The AOF keeps the data through a restart.\n\

@@ -41,7 +41,9 @@ impl User {
                  +slowlog|len +latency|histogram +statshistory"
             }
             User::Backup => "+ping +info +psync +replconf +cluster|nodes +client|setinfo",
-            User::Node => "~* +ping +psync +replconf +cluster|failover +cluster|nodes +cluster|syncslots +cluster|migrateslots",
+            User::Node => {
+                "~* +ping +psync +replconf +cluster|failover +cluster|nodes +cluster|syncslots +cluster|migrateslots"
+            }
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Tells the operator what to do with the files.
 
-use super::layout::{Layout, Node, BUS_OFFSET};
 use super::INSTALLED;
+use super::layout::{BUS_OFFSET, Layout, Node};
 
 /// Returns the numbered steps, and the addresses of the set-up.
 pub fn text(layout: &Layout<'_>) -> String {
@@ -101,7 +101,10 @@ fn addresses(layout: &Layout<'_>) -> String {
         text += "    For Celery, append ?ssl_cert_reqs=required&ssl_ca_certs=ca.crt to it.\n";
     }
     if needs_cluster_client {
-        text += &format!("    Applications need a cluster client, with the seeds {}. For other clients, use --one-address.\n", layout.seeds());
+        text += &format!(
+            "    Applications need a cluster client, with the seeds {}. For other clients, use --one-address.\n",
+            layout.seeds()
+        );
     }
     let (scheme, remark) = match layout.options.tls {
         true => ("https", "Clients have to trust ca.crt."),

@@ -1,11 +1,11 @@
 //! `ringslot mirror --compare`: tells how the target differs from the source, and writes nothing.
 
-use super::copy::{Compared, Difference, Sweep, MISSING};
+use super::Options;
+use super::copy::{Compared, Difference, MISSING, Sweep};
 use super::definitions::Definitions;
 use super::fault::{Fault, Step};
 use super::nodes::Side;
-use super::Options;
-use crate::members::{ranges, AGREE_WITHIN, PAUSE};
+use crate::members::{AGREE_WITHIN, PAUSE, ranges};
 use crate::terminal::say;
 use slot::SlotSet;
 use std::collections::BTreeSet;
@@ -76,7 +76,7 @@ fn survey_at_rest(side: &mut Side) -> Step {
                 )));
             }
             Err(fault) if began.elapsed() > AGREE_WITHIN => {
-                return Err(Fault::Fatal(format!("The {}: {fault}", side.name)))
+                return Err(Fault::Fatal(format!("The {}: {fault}", side.name)));
             }
             Err(_) => std::thread::sleep(PAUSE),
         }

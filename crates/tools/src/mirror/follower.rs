@@ -8,8 +8,9 @@
 //! 4. Once another client has written to the target, the mirror stops before a snapshot or a sweep, except with `--replace`.
 //!    A deletion then makes its slot stale, and so stops it, too.
 
+use super::Options;
 use super::changes::Room;
-use super::copy::{Compared, Copier, Difference, Sweep, MISSING};
+use super::copy::{Compared, Copier, Difference, MISSING, Sweep};
 use super::definitions::Definitions;
 use super::ending::{Ending, Next};
 use super::fault::{Fault, Step};
@@ -18,7 +19,6 @@ use super::marker::{Marker, REMEDY};
 use super::nodes::Side;
 use super::report::{Progress, Report};
 use super::shard::{Feeding, Shard};
-use super::Options;
 use crate::members::ranges;
 use crate::terminal::say;
 use slot::SlotSet;
@@ -172,7 +172,9 @@ impl<'a> Follower<'a> {
                 || self.shards.iter().any(Shard::has_snapshot)
         };
         match self.copier.marker.forbids_deletions() && is_due() {
-            true => Err(Fault::Fatal(format!("Other clients have written to the target, so the mirror stops before it deletes keys. {REMEDY}"))),
+            true => Err(Fault::Fatal(format!(
+                "Other clients have written to the target, so the mirror stops before it deletes keys. {REMEDY}"
+            ))),
             false => Ok(()),
         }
     }

@@ -8,13 +8,13 @@
 //! 4. A run that is killed leaves the key, and the switch may follow all the same. So the key has a [`Tally`], by which a later run
 //!    notices the writes of applications.
 
-use super::fault::{code, Fault, Step};
+use super::Options;
+use super::fault::{Fault, Step, code};
 use super::lineage::Lineage;
 use super::nodes::{Changes, Info, Listing, Pipeline, Side};
 use super::tally::{Count, Tally, Writers};
-use super::Options;
 use crate::restore::payloads::now_ms;
-use resp::{write_command, Response};
+use resp::{Response, write_command};
 use serde::{Deserialize, Serialize};
 use slot::{Slot, SlotSet};
 use std::collections::BTreeSet;
@@ -148,7 +148,7 @@ impl Marker {
             }
             _ if options.replace => Marker::default(),
             Some(found) => {
-                return Err(Fault::Fatal(format!("The target is a mirror of {:?}. {REMEDY}", found.source)))
+                return Err(Fault::Fatal(format!("The target is a mirror of {:?}. {REMEDY}", found.source)));
             }
             None if has_keys(target)? => return Err(Fault::Fatal(format!("The target has keys. {REMEDY}"))),
             None => Marker::default(),

@@ -37,15 +37,17 @@ impl Report {
     pub fn start(interval: Duration) -> Report {
         let progress = Arc::new(Mutex::new(None::<(Instant, Progress)>));
         let (shown, mut writes) = (Arc::clone(&progress), 0);
-        std::thread::spawn(move || loop {
-            std::thread::sleep(interval);
-            let latest = shown.lock().expect("nothing panics with the lock").clone();
-            if let Some((at, mut latest)) = latest {
-                if at.elapsed() > STALLED_AFTER {
-                    latest.obstacle.get_or_insert_with(|| "a node is slow to answer".into());
+        std::thread::spawn(move || {
+            loop {
+                std::thread::sleep(interval);
+                let latest = shown.lock().expect("nothing panics with the lock").clone();
+                if let Some((at, mut latest)) = latest {
+                    if at.elapsed() > STALLED_AFTER {
+                        latest.obstacle.get_or_insert_with(|| "a node is slow to answer".into());
+                    }
+                    let since_last = latest.writes - std::mem::replace(&mut writes, latest.writes);
+                    say(latest.line(since_last / interval.as_secs()));
                 }
-                let since_last = latest.writes - std::mem::replace(&mut writes, latest.writes);
-                say(latest.line(since_last / interval.as_secs()));
             }
         });
         Report { progress, has_told_blind_spots: false }

@@ -16,7 +16,7 @@
 mod simulation;
 
 use super::key::Key;
-use slot::{Slot, SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, Slot, SlotSet};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a key takes here besides the two copies of its name.

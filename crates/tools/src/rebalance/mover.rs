@@ -9,13 +9,13 @@
 //! 2. A shard is known by its members. Whichever of them is a primary stands for it.
 //! 3. The run ends at once if trying again cannot help, if a job was cancelled, or if somebody else moves slots of the plan.
 
-use super::sizes::{lack_of_room, Sizes};
+use super::sizes::{Sizes, lack_of_room};
 use super::{jobs, survey};
 use crate::client::{Address, Client, Login};
 use crate::members::Primary;
 use crate::progress::Progress;
 use crate::terminal::{printable_message, warn};
-use cluster::balance::{step, Transfer};
+use cluster::balance::{Transfer, step};
 use indicatif::ProgressBar;
 use resp::Response;
 use slot::SlotSet;

@@ -8,8 +8,8 @@ use crate::client::{Client, Login};
 use crate::members::Primary;
 use cluster::balance::Memory;
 use indicatif::HumanBytes;
-use resp::{write_command, Response};
-use slot::{Slot, SlotSet, SLOT_COUNT};
+use resp::{Response, write_command};
+use slot::{SLOT_COUNT, Slot, SlotSet};
 use std::error::Error;
 
 /// How many keys of each slot are measured.

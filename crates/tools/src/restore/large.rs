@@ -9,14 +9,14 @@
 //! 2. Commands cannot say when the key was used.
 
 use super::abilities::Limits;
-use super::payloads::{now_ms, Existing};
+use super::payloads::{Existing, now_ms};
 use crate::client::Client;
 use crate::snapshot::hexadecimal;
-use commands::dump::pieces::{Pieces, DRAFT};
+use commands::dump::pieces::{DRAFT, Pieces};
 use commands::dump::portable::expiry_commands;
 use datatypes::extension::Extension;
 use rdb::Value;
-use resp::{write_command, Response};
+use resp::{Response, write_command};
 use sha2::{Digest, Sha256};
 use std::error::Error;
 

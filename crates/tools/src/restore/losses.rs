@@ -1,6 +1,6 @@
 //! Finds out whether a node of the target may have lost keys after it has acknowledged them.
 
-use crate::client::{info_field, Address, Client, Login};
+use crate::client::{Address, Client, Login, info_field};
 use std::error::Error;
 
 /// What a primary tells about itself before the restore.

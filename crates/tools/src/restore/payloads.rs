@@ -1,8 +1,8 @@
 //! Makes the RESTORE command for a key, in a form that the target reads.
 
 use super::abilities::Limits;
-use rdb::file::{Entry, Usage, ARRAYS, FIELD_EXPIRY, PRODUCERS};
-use rdb::{dump, kind, Encoder, ValueRef, FIRST_VALKEY_VERSION};
+use rdb::file::{ARRAYS, Entry, FIELD_EXPIRY, PRODUCERS, Usage};
+use rdb::{Encoder, FIRST_VALKEY_VERSION, ValueRef, dump, kind};
 use resp::write_command;
 use std::time::{SystemTime, UNIX_EPOCH};
 

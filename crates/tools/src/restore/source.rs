@@ -1,7 +1,7 @@
 //! The files that are restored: those of a backup, or a single snapshot in either format.
 
 use crate::backup::manifest::{BackupFile, Manifest};
-use crate::key_reader::{Found, KeyReader, Stop, Visit, LONGEST_STRING};
+use crate::key_reader::{Found, KeyReader, LONGEST_STRING, Stop, Visit};
 use crate::native_reader;
 use crate::progress::Progress;
 use crate::terminal::printable_message;

@@ -11,16 +11,16 @@
 use super::abilities::{Formats, Limits};
 use super::large::{Failure, Large, Written};
 use super::outcome::Outcome;
-use super::payloads::{now_ms, Existing, Payloads};
+use super::payloads::{Existing, Payloads, now_ms};
 use crate::client::{Address, Client, Login};
 use crate::members::Primary;
 use rdb::file::Entry;
-use resp::{write_command, Response};
-use slot::{Slot, SLOT_COUNT};
+use resp::{Response, write_command};
+use slot::{SLOT_COUNT, Slot};
 use std::collections::{BTreeMap, HashMap};
 use std::error::Error;
-use std::sync::mpsc::{channel, sync_channel, Receiver, Sender, SyncSender};
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -370,11 +370,7 @@ impl Writer {
                     address.host.clone_from(&self.addresses[node].host);
                 }
                 let to = self.number_of(address);
-                if code == "ASK" {
-                    Next::Ask(to)
-                } else {
-                    Next::Moved(to)
-                }
+                if code == "ASK" { Next::Ask(to) } else { Next::Moved(to) }
             }
             code if PASSING.contains(&code) => Next::Again,
             _ => Next::Failed(error),

@@ -5,7 +5,7 @@
 #![allow(unsafe_code)]
 
 use super::{
-    add_rest, portable_bytes, portable_differing_bits, portable_doubles, size_of_float, F16, F32, LANES,
+    F16, F32, LANES, add_rest, portable_bytes, portable_differing_bits, portable_doubles, size_of_float,
 };
 use std::arch::x86_64::*;
 use std::mem::transmute;

@@ -3,7 +3,7 @@
 //! Attributes are not checked when they are set. As in Redis, only the text up to the field has to be well-formed, and the first
 //! of two fields with one name counts.
 
-use super::{number, take, take_quoted, take_while, unescape, Operand};
+use super::{Operand, number, take, take_quoted, take_while, unescape};
 
 /// Returns the value of a field, unless it is missing or an object.
 pub(super) fn field<'a>(mut json: &'a [u8], name: &[u8]) -> Option<Operand<'a>> {

@@ -1,7 +1,7 @@
 //! From the text of an expression to its steps, by Dijkstra's shunting yard.
 
 use super::Operator::{self, *};
-use super::{number, take, take_quoted, take_while, unescape, BadFilter, Filter, Operand, Step};
+use super::{BadFilter, Filter, Operand, Step, number, take, take_quoted, take_while, unescape};
 use super::{LENGTH_MAX, STEPS_MAX};
 
 /// The operators. One that begins with another stands before it.

@@ -11,7 +11,7 @@
 //!
 //! The index of a field is the id of its element, or 0 for the fields of the set, and then [`PART_BITS`] for its place in that.
 
-use super::{load, Quantization, VectorSet};
+use super::{Quantization, VectorSet, load};
 use crate::graph::Near;
 use datatypes::extension::{Field, Format, Kind, Value};
 use datatypes::footprint::{allocated, of_tree, of_vector};
@@ -124,11 +124,7 @@ impl Value for VectorSet {
             _ if place == 0 && self.with_attributes == 0 => return index + 2,
             _ => 3 + self.integers_of(id as u32 - 1),
         };
-        if place == last {
-            (id + 1) << PART_BITS
-        } else {
-            index + 1
-        }
+        if place == last { (id + 1) << PART_BITS } else { index + 1 }
     }
 
     fn size(&self) -> u64 {

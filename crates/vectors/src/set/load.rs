@@ -10,7 +10,7 @@
 //! 3. The room for links and the longest link are checked, and not kept.
 
 use super::fields::{HAS_ATTRIBUTES, HAS_PROJECTION, NODE_VERSION};
-use super::{Member, Projection, Quantization, Shape, VectorSet, DIMENSIONS_MAX, M_RANGE};
+use super::{DIMENSIONS_MAX, M_RANGE, Member, Projection, Quantization, Shape, VectorSet};
 use crate::graph::LEVEL_MAX;
 use crate::rows::Rows;
 use datatypes::extension::Invalid::{self, Broken, Unconfirmed};

@@ -134,7 +134,7 @@ impl Measure for Quantizer {
                 distance::bytes::<true, false>(&a[..len], &b[..len]) as f32 * (unit(a) * unit(b))
             }
             Quantization::Binary => {
-                return distance::differing_bits(&a[..len], &b[..len]) as f32 * 2.0 / self.dimensions as f32
+                return distance::differing_bits(&a[..len], &b[..len]) as f32 * 2.0 / self.dimensions as f32;
             }
         };
         (1.0 - cosine).clamp(0.0, 2.0)

@@ -40,7 +40,7 @@ pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<
         ],
         Protocol::Loads => return [&b"1 "[..], &name(script), [&b" a"[..], b" -"][script.pick(2)]].concat(),
         Protocol::Stopped => {
-            return format!("1 {} {}", names[script.pick(names.len())], script.pick(256)).into_bytes()
+            return format!("1 {} {}", names[script.pick(names.len())], script.pick(256)).into_bytes();
         }
         Protocol::Status => return status(names, script).into_bytes(),
         Protocol::Report => return report(script).into_bytes(),

@@ -12,7 +12,7 @@ use ringslot_tests::process;
 use ringslot_tests::replicas::differences;
 use ringslot_tests::reply::quoted;
 
-use crate::fleet::{Shard, AOF_BYTES, BACKLOG_BYTES, CORES};
+use crate::fleet::{AOF_BYTES, BACKLOG_BYTES, CORES, Shard};
 use crate::loads::stock;
 use crate::node::Node;
 use crate::soak::{Outcome, Soak};

@@ -17,7 +17,7 @@ use std::time::Instant;
 use ringslot_tests::random::Random;
 
 use crate::checks;
-use crate::options::{Setting, CLUSTERS, EVERYWHERE, SEVERAL_SHARDS};
+use crate::options::{CLUSTERS, EVERYWHERE, SEVERAL_SHARDS, Setting};
 use crate::soak::{Outcome, Soak};
 use Company::{Alone, Shared};
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use ringslot_tests::certificates::{Authority, Credentials};
 use ringslot_tests::client::Address;
 use ringslot_tests::preload;
-use ringslot_tests::server::{free_port, Setup};
+use ringslot_tests::server::{Setup, free_port};
 
 use crate::gateway::Gateway;
 use crate::node::{Info, Login, Node};
@@ -159,7 +159,7 @@ impl Fleet {
         let mut shards: Vec<Shard> = Vec::new();
         for &port in &followed {
             if shards.iter().all(|shard| shard.primary.port != port) {
-                let members = self.nodes.iter().zip(&followed).filter(|(_, &primary)| primary == port);
+                let members = self.nodes.iter().zip(&followed).filter(|&(_, &primary)| primary == port);
                 let replicas = members.map(|(node, _)| node).filter(|node| node.port != port).collect();
                 shards.push(Shard { primary: self.node_at(port)?, replicas });
             }

@@ -15,7 +15,7 @@ use std::sync::Mutex;
 
 use ringslot_tests::random::Random;
 
-use crate::options::{Setting, EVERYWHERE, ONE_ADDRESS};
+use crate::options::{EVERYWHERE, ONE_ADDRESS, Setting};
 use crate::soak::{Outcome, Soak, Tally};
 
 pub const LOADS: &[Load] = &[

@@ -12,7 +12,7 @@ use ringslot_tests::process;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::Setup;
 
-use crate::soak::{lock, Look, Outcome, Soak};
+use crate::soak::{Look, Outcome, Soak, lock};
 
 /// The fields of INFO that change while a snapshot, a full sync or a load makes progress.
 const PROGRESS: &[&str] = &[

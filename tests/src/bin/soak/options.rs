@@ -3,8 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-pub const USAGE: &str =
-    "soak [--settings standalone,cluster,sync,small] [--side-by-side yes|no] [--minutes N] \
+pub const USAGE: &str = "soak [--settings standalone,cluster,sync,small] [--side-by-side yes|no] [--minutes N] \
                          [--megabytes N] [--seed N] [--events NAME,...] [--patience SECONDS]";
 /// With less, the buffers of clients could take all the room of the cache.
 const LEAST_MEGABYTES: usize = 30;
@@ -49,11 +48,7 @@ impl Setting {
 
     /// Returns the number of shards, and of the nodes of each.
     pub fn layout(self) -> (usize, usize) {
-        if SEVERAL_SHARDS.contains(&self) {
-            (3, 2)
-        } else {
-            (1, 3)
-        }
+        if SEVERAL_SHARDS.contains(&self) { (3, 2) } else { (1, 3) }
     }
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ringslot_tests::client::{Address, Client, ClientError};
 use ringslot_tests::nodes::moved_to;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 
 use crate::soak::{Outcome, Soak};
 

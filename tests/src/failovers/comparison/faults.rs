@@ -1,6 +1,6 @@
 //! The kinds of faults. Each is a row of [`KINDS`] and a function. Nodes that the function leaves dead are started after it.
 
-use super::scene::{note, primary_among, replicate, tell, Scene};
+use super::scene::{Scene, note, primary_among, replicate, tell};
 use crate::failovers::cluster::RECOVERY;
 use crate::process::{freeze, kill, terminate, thaw};
 use std::time::Duration;

@@ -6,7 +6,7 @@
 //!    last ping and on the random delay of an election.
 //! 3. Some kinds have a limit of their own for the time without service, or more room for chance.
 
-use super::{Kind, Outcome, KINDS};
+use super::{KINDS, Kind, Outcome};
 use std::fmt;
 
 /// The outcomes of one fault. A server has none if its cluster has not recovered.

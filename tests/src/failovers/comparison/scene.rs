@@ -1,8 +1,8 @@
 //! The cluster of one fault, and the steps of which faults consist.
 
-use super::faults::{Kind, Storage, PRIMARY};
+use super::faults::{Kind, PRIMARY, Storage};
 use crate::disk::Disk;
-use crate::failovers::cluster::{call, connect, port_of, shows, Cluster, RECOVERY};
+use crate::failovers::cluster::{Cluster, RECOVERY, call, connect, port_of, shows};
 use crate::failovers::network::ip_of;
 use crate::program::Program;
 use crate::random::Random;

@@ -2,11 +2,11 @@
 
 use super::{lines_with, served};
 use rcgen::{
-    date_time_ymd, BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
-    GeneralSubtree, IsCa, KeyUsagePurpose, NameConstraints, SanType,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, GeneralSubtree,
+    IsCa, KeyUsagePurpose, NameConstraints, SanType, date_time_ymd,
 };
 use ringslot_tests::certificates::{Authority, Certificate};
-use ringslot_tests::server::{free_port, Setup};
+use ringslot_tests::server::{Setup, free_port};
 use std::fs;
 
 fn text(authority: &Authority) -> String {

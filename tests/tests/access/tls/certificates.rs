@@ -1,14 +1,14 @@
 //! The node's certificates and the other `tls-*` directives: at the start, and while it runs.
 
-use super::{lines_with, served, CORES};
+use super::{CORES, lines_with, served};
 use ringslot_tests::certificates::{Authority, Certificate};
 use ringslot_tests::client::Client;
 use ringslot_tests::replicas::{count, info};
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{free_port, refusal, Server, Setup, TempDir};
+use ringslot_tests::server::{Server, Setup, TempDir, free_port, refusal};
 use ringslot_tests::wait;
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use rustls::version::{TLS12, TLS13};
 use rustls::{CipherSuite, HandshakeKind};
 use std::fs;
@@ -43,8 +43,7 @@ fn config_set_reads_the_files_again_and_changes_all_or_nothing() {
         assert!((0..12).all(|_| shows(&server, &second)));
 
         let refused = old.call(&["CONFIG", "SET", "timeout", "99", "tls-cert-file", &third.cert_file]);
-        let wanted =
-            "ERR CONFIG SET failed (possibly related to argument 'tls-cert-file') - Unable to update TLS \
+        let wanted = "ERR CONFIG SET failed (possibly related to argument 'tls-cert-file') - Unable to update TLS \
                       configuration. Check server logs.";
         assert_eq!(refused, Value::Error(wanted.into()));
         server.await_log("does not belong to the certificate");

@@ -6,7 +6,7 @@
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
-use ringslot_tests::server::{free_port, Server, Setup};
+use ringslot_tests::server::{Server, Setup, free_port};
 use ringslot_tests::with_peers;
 use std::collections::HashMap;
 use std::fs;
@@ -220,7 +220,7 @@ impl Workshop {
             if lines.contains(&"shown") || !(is_leaf || is_listed || level == 0) {
                 shown.insert_str(0, &read(&made.certificate));
             }
-            issuer = Some(made).filter(|_| !lines.contains(&"aside"));
+            issuer = (!lines.contains(&"aside")).then_some(made);
         }
         let leaf = issuer.expect("a chain has a leaf");
         let mut options = vec!["-cert".into(), leaf.certificate, "-key".into(), leaf.key];

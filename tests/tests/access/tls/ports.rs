@@ -1,13 +1,13 @@
 //! Where a node listens by TLS, and which ports it names to which client.
 
-use super::{served, CORES};
+use super::{CORES, served};
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::launcher::free_row;
-use ringslot_tests::nodes::{self, my_id, own_all_slots, slots, AGREE};
+use ringslot_tests::nodes::{self, AGREE, my_id, own_all_slots, slots};
 use ringslot_tests::replicas::info;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::{free_port, Server, Setup};
+use ringslot_tests::server::{Server, Setup, free_port};
 use ringslot_tests::wait;
 use std::collections::BTreeSet;
 

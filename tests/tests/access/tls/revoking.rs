@@ -1,6 +1,6 @@
 //! A CA leaves `tls-ca-cert-file`: each kind of link of its certificates ends, and all other links stay.
 
-use super::{served, CORES};
+use super::{CORES, served};
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
 use ringslot_tests::http::{self, Connection};

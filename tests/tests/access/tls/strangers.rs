@@ -1,7 +1,7 @@
 //! Connections that must not be served end with a clear line in the log, and other clients go on.
 
-use super::{lines_with, served, CORES};
-use rcgen::{date_time_ymd, ExtendedKeyUsagePurpose};
+use super::{CORES, lines_with, served};
+use rcgen::{ExtendedKeyUsagePurpose, date_time_ymd};
 use ringslot_tests::certificates::{Authority, Certificate};
 use ringslot_tests::client::Client;
 use ringslot_tests::namespaces::in_own_network;

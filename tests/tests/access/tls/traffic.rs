@@ -7,7 +7,7 @@ use ringslot_tests::nodes::redis_cli_ok;
 use ringslot_tests::process;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::count;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::Setup;
 use rustls::version::{TLS12, TLS13};
 use std::io::{Read, Write};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ringslot_tests::client::Client;
 use ringslot_tests::launcher::free_row;
 use ringslot_tests::nodes::{
-    add_replica, await_synchronization, join_halves, my_id, own_all_slots, redis_cli_ok, slots, AGREE,
+    AGREE, add_replica, await_synchronization, join_halves, my_id, own_all_slots, redis_cli_ok, slots,
 };
 use ringslot_tests::replicas::{count, info};
 use ringslot_tests::reply::Value;

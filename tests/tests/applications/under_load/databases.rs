@@ -1,8 +1,8 @@
 //! Replaces the nodes of a Valkey cluster with four databases one by one, and back, while a client writes to all of them.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::thread;
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use ringslot_tests::client::Client;
 use ringslot_tests::nodes::{create, moved_to};
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::Server;
 use ringslot_tests::values::args;
 use ringslot_tests::{wait, with_peers};
 
-use super::{replace, setup, CLIENTS, TAGS};
+use super::{CLIENTS, TAGS, replace, setup};
 
 const DATABASES: usize = 4;
 /// How many transactions are acknowledged before each replacement, and after the last.

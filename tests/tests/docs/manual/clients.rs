@@ -1,13 +1,13 @@
 //! Clients for nodes that have addresses of their own and a password, unlike the servers of the other suites.
 
-use std::collections::hash_map::{Entry, HashMap};
 use std::collections::BTreeMap;
+use std::collections::hash_map::{Entry, HashMap};
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::mpsc::{channel, Sender, TryRecvError};
+use std::sync::mpsc::{Sender, TryRecvError, channel};
 use std::thread::JoinHandle;
 
-use ringslot_tests::reply::{encode, Framer, Value};
+use ringslot_tests::reply::{Framer, Value, encode};
 use ringslot_tests::wait;
 
 use super::machine::DEADLINE;
@@ -80,11 +80,7 @@ impl ClusterClient {
                 }
                 reply = self.send(node, command)?;
             }
-            if reply.is_error() {
-                Err(reply.text())
-            } else {
-                Ok(reply)
-            }
+            if reply.is_error() { Err(reply.text()) } else { Ok(reply) }
         })
     }
 

@@ -19,13 +19,13 @@ use std::os::unix::net::UnixDatagram;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{channel, Receiver};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use ringslot_tests::program::Program;
-use ringslot_tests::server::{free_port, TempDir};
+use ringslot_tests::server::{TempDir, free_port};
 use ringslot_tests::{process, wait};
-use rustix::process::{kill_process_group, Pid, Signal};
+use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::pages::Block;
 

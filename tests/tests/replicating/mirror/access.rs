@@ -2,10 +2,10 @@
 
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
-use ringslot_tests::mirror::{url, Mirror, DEADLINE};
+use ringslot_tests::mirror::{DEADLINE, Mirror, url};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{follow, wait_in_sync};
-use ringslot_tests::server::{free_port, Server};
+use ringslot_tests::server::{Server, free_port};
 use ringslot_tests::wait;
 
 use super::cluster::Cluster;

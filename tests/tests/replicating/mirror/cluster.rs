@@ -1,6 +1,6 @@
 //! A cluster of Redis or Ringslot as one side of the tool, with its failovers and slot moves.
 
-use ringslot_tests::nodes::{self, add_replica, await_cluster, is_primary, my_id, AGREE};
+use ringslot_tests::nodes::{self, AGREE, add_replica, await_cluster, is_primary, my_id};
 use ringslot_tests::program::Program;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::Server;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ringslot_tests::client::Client;
-use ringslot_tests::mirror::{Mirror, MARKER};
-use ringslot_tests::reply::{quoted, Value};
+use ringslot_tests::mirror::{MARKER, Mirror};
+use ringslot_tests::reply::{Value, quoted};
 use ringslot_tests::server::Server;
-use ringslot_tests::values::{args, Args};
+use ringslot_tests::values::{Args, args};
 use ringslot_tests::wait;
 
 /// By then the keys that tests let expire are gone on both sides.

@@ -1,6 +1,6 @@
 //! How signals end the tool, for a switch and for a standby.
 
-use ringslot_tests::mirror::{url, Mirror, MARKER};
+use ringslot_tests::mirror::{MARKER, Mirror, url};
 use ringslot_tests::process::{freeze, interrupt, terminate, thaw};
 use ringslot_tests::replicas::{follow, wait_in_sync};
 use ringslot_tests::values::args;

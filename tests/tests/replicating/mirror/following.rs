@@ -1,11 +1,11 @@
 //! What arrives at the target, also after gaps and restarts.
 
-use ringslot_tests::mirror::{url, Mirror, DEADLINE};
+use ringslot_tests::mirror::{DEADLINE, Mirror, url};
 use ringslot_tests::process::{freeze, peak_resident_bytes, thaw};
 use ringslot_tests::program::Program;
 use ringslot_tests::proxy::Proxy;
 use ringslot_tests::random::Random;
-use ringslot_tests::replicas::{count, follow, wait_in_sync, Stream};
+use ringslot_tests::replicas::{Stream, count, follow, wait_in_sync};
 use ringslot_tests::server::Server;
 use ringslot_tests::{wait, with_reference_and_peers};
 
@@ -105,7 +105,10 @@ fn a_side_that_restarts_with_older_data_is_copied_again(flags: &[&str]) {
 fn a_renewed_ttl_outlasts_a_lag(flags: &[&str]) {
     let (source, target) = pair();
     let mut mirror = Mirror::between(&source, &target, flags).following();
-    run(&source, "SET session 5 PX 2000; HSET cart a 5 b 5; HPEXPIRE cart 2000 FIELDS 1 a; SET clock 1 PX 2100; SET sent 1");
+    run(
+        &source,
+        "SET session 5 PX 2000; HSET cart a 5 b 5; HPEXPIRE cart 2000 FIELDS 1 a; SET clock 1 PX 2100; SET sent 1",
+    );
     await_key(&mut mirror, &target, "sent");
     freeze(mirror.pid());
     run(&source, "INCR session; EXPIRE session 3600; HINCRBY cart a 1; HPERSIST cart FIELDS 1 a");
@@ -181,7 +184,10 @@ fn a_short_gap_needs_no_second_copy_and_a_long_one_gets_it() {
 #[test]
 fn a_refused_psync_leads_to_scan_and_the_last_comparison_mends_what_has_no_event() {
     let (source, target) = pair();
-    run(&source, "DEBUG POPULATE 20; XADD jobs 1 a 1; XGROUP CREATE jobs g 0; XREADGROUP GROUP g c STREAMS jobs >; SELECT 1; SET a 1");
+    run(
+        &source,
+        "DEBUG POPULATE 20; XADD jobs 1 a 1; XGROUP CREATE jobs g 0; XREADGROUP GROUP g c STREAMS jobs >; SELECT 1; SET a 1",
+    );
     let from = url(&source).replace("//", "//managed:secret@");
     let mut mirror = Mirror::start(source.program(), &from, &url(&target), &[]).following();
     assert!(mirror.notes().contains("SCAN"));

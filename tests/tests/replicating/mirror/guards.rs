@@ -1,6 +1,6 @@
 //! What the tool refuses, what stops it, and what `--compare` finds.
 
-use ringslot_tests::mirror::{Mirror, MARKER};
+use ringslot_tests::mirror::{MARKER, Mirror};
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, follow, wait_in_sync};

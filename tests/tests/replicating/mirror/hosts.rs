@@ -1,6 +1,6 @@
 //! URLs with several hosts, which have to be ways to the same data.
 
-use ringslot_tests::mirror::{url, Mirror};
+use ringslot_tests::mirror::{Mirror, url};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{follow, wait_in_sync};
 use ringslot_tests::server::Server;

@@ -1,6 +1,6 @@
 //! Targets that have no more memory than the source needs, or less.
 
-use ringslot_tests::mirror::{Mirror, MARKER};
+use ringslot_tests::mirror::{MARKER, Mirror};
 use ringslot_tests::replicas::count;
 use ringslot_tests::server::Server;
 use ringslot_tests::values::args;

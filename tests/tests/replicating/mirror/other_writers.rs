@@ -1,6 +1,6 @@
 //! Applications switch to the target, although the tool has not finished. Their data must outlast it, and its next run.
 
-use ringslot_tests::mirror::{Mirror, MARKER};
+use ringslot_tests::mirror::{MARKER, Mirror};
 use ringslot_tests::process::{freeze, hang_up, interrupt, kill, terminate, thaw};
 use ringslot_tests::program::Program;
 

@@ -1,6 +1,6 @@
 //! A standby goes on following through each planned step of its source.
 
-use ringslot_tests::mirror::{url, Mirror, DEADLINE};
+use ringslot_tests::mirror::{DEADLINE, Mirror, url};
 use ringslot_tests::nodes::{await_cluster, await_in_sync_set, is_primary};
 use ringslot_tests::one_address::Shard;
 use ringslot_tests::program::Program;

@@ -4,7 +4,7 @@ use ringslot_tests::mirror::Mirror;
 use ringslot_tests::one_address::Shard;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
-use ringslot_tests::replicas::{info, Stream};
+use ringslot_tests::replicas::{Stream, info};
 use ringslot_tests::server::Server;
 
 use super::cluster::Cluster;
@@ -45,7 +45,10 @@ fn a_target_with_one_address_gets_commands_over_several_slots_whole() {
     let mut stream = Stream::attach(target.port());
     let mut mirror = Mirror::between(&source, target, &[]).following();
     run(&source, JOBS);
-    run(&source, "RENAME mail:wait other; SUNIONSTORE all open done; MSET c 1 d 2; MULTI; DECR e; INCR f; EXEC; SET end 1");
+    run(
+        &source,
+        "RENAME mail:wait other; SUNIONSTORE all open done; MSET c 1 d 2; MULTI; DECR e; INCR f; EXEC; SET end 1",
+    );
     let commands =
         std::iter::repeat_with(|| stream.next_command()).take_while(|command| !command.contains(" end "));
     assert!(commands.collect::<Vec<_>>().join("; ").contains("MULTI; DECR e; INCR f; EXEC"));

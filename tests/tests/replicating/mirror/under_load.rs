@@ -3,7 +3,7 @@
 //! A restart of the tool copies everything again, which would mend what an earlier event has spoiled. So the kills come first, and
 //! with PSYNC both sides are compared after each step. Without PSYNC, only the end promises equal data.
 
-use ringslot_tests::mirror::{url, Mirror};
+use ringslot_tests::mirror::{Mirror, url};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::info;
 use ringslot_tests::with_peers;

@@ -10,9 +10,9 @@ use std::time::Duration;
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::mirror::DEADLINE;
 use ringslot_tests::random::Random;
-use ringslot_tests::reply::{encode, Value};
+use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::Server;
-use ringslot_tests::values::{self, args, Args};
+use ringslot_tests::values::{self, Args, args};
 use ringslot_tests::wait;
 
 /// The keys have the hash tags `{0}`, `{1}` and so on.

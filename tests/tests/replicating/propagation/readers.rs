@@ -1,8 +1,8 @@
 //! Sends every sample to the readers of the stream that are no Ringslot nodes.
 
-use super::contents::{assert_same, contents, libraries, DATABASES};
+use super::contents::{DATABASES, assert_same, contents, libraries};
 use super::samples::{self, Run};
-use super::{await_that, call, Ends, TAGS};
+use super::{Ends, TAGS, await_that, call};
 use ringslot_tests::mirror::Mirror;
 use ringslot_tests::nodes::own_all_slots;
 use ringslot_tests::program::Program;

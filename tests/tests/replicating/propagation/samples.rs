@@ -2,7 +2,7 @@
 
 use ringslot_tests::client::Client;
 use ringslot_tests::reply::Value;
-use ringslot_tests::values::{args, Args};
+use ringslot_tests::values::{Args, args};
 
 /// The values that samples can name, each with the commands that make it.
 const VALUES: [(&str, &str); 23] = [

@@ -319,11 +319,7 @@ impl Key {
 
     fn first_that_stays(&self) -> usize {
         let has_lost_oldest = matches!(self.shape.history, History::Shrunk | History::Spiked);
-        if has_lost_oldest {
-            self.shape.written() - self.shape.elements
-        } else {
-            0
-        }
+        if has_lost_oldest { self.shape.written() - self.shape.elements } else { 0 }
     }
 
     /// Returns a member, which is the same in each pass. Members are not added in their order.

@@ -13,7 +13,7 @@ use crate::failover::best_copy;
 use crate::failover::replication::Replication;
 use crate::machine::Cluster;
 use crate::membership::nodes::{Health, NodeKey};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 
 impl Cluster {
     /// Returns why this replica must not lead with the data that it has (rule 1), or `None` if it may.

@@ -10,10 +10,10 @@
 //! 5. With sync commit, all members have the acknowledged writes. So a sound one goes before a sick one, whatever their offsets are.
 
 use super::{FIXED_DELAY_MS, RANDOM_DELAY_MS, RANK_DELAY_MS};
+use crate::LogLevel;
 use crate::failover::best_copy;
 use crate::machine::Cluster;
 use crate::membership::nodes::{Health, Node, NodeKey};
-use crate::LogLevel;
 
 impl Cluster {
     pub(super) fn schedule_election(&mut self, now_ms: u64, is_manual: bool) {

@@ -16,15 +16,15 @@
 //!    unless it hands over to us.
 
 use super::RANDOM_DELAY_MS;
+use crate::LogLevel;
 use crate::failover::replication::Promotion;
 use crate::machine::Cluster;
 use crate::membership::answers::Answers;
 use crate::membership::nodes::{Health, NodeKey};
 use crate::moves::imports::UNHEARD_EPOCHS;
 use crate::ownership::slots::SEIZING_EPOCHS;
-use crate::wire::codec::{kind, Body};
-use crate::LogLevel;
-use canary::{is_planted, Bug};
+use crate::wire::codec::{Body, kind};
+use canary::{Bug, is_planted};
 use std::collections::BTreeSet;
 
 /// The time between the first request and its repetition. It doubles each time, up to the longest.
@@ -67,11 +67,7 @@ impl Cluster {
     pub(crate) fn unheard_epochs(&self) -> u64 {
         let may_draw =
             !self.moves.atomic.slots().is_empty() && !self.sync.is_on() && !self.manual.is_coordinated();
-        if may_draw {
-            UNHEARD_EPOCHS + SEIZING_EPOCHS
-        } else {
-            0
-        }
+        if may_draw { UNHEARD_EPOCHS + SEIZING_EPOCHS } else { 0 }
     }
 
     pub(super) fn request_votes(&mut self, now_ms: u64) {

@@ -1,6 +1,6 @@
 //! The layout of the cluster as the planner takes it, with the names that belong to its numbers.
 
-use super::plan::{Ground, Member, Risk, Shards, HOST};
+use super::plan::{Ground, HOST, Member, Risk, Shards};
 use crate::fnv;
 use crate::forming::Place;
 use crate::membership::nodes::NodeKey;

@@ -7,7 +7,7 @@
 //! An exchange of two replicas is carried out in two halves, because then only one shard at a time lacks a replica. After the first
 //! half, the best way to give that shard a replica is at least as good as the second half.
 
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use std::collections::{BTreeSet, VecDeque};
 
 /// How many moves a series has at most.

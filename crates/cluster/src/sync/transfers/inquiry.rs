@@ -8,12 +8,12 @@
 //! Such a change is a *fence*. No older proposal can succeed after it, and a leader that finds it ends its term, with all imports.
 //! It keeps the members, so the other shard goes on when one of them is back. Not here: what follows from it (`recovery.rs`).
 
+use crate::NodeId;
 use crate::membership::nodes::{Health, Nodes};
 use crate::sync::holdings::{Deal, Party};
 use crate::sync::message::Standing;
 use crate::sync::proposer::Proposer;
 use crate::sync::record::{Record, Stage};
-use crate::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// For how many ticks an answer counts. Questions are repeated three times as often.

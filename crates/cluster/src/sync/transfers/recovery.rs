@@ -13,14 +13,14 @@
 //! 2. The source takes such a gift only while its record has its own one, and so the keys. Otherwise it refuses, as for any gift.
 //! 3. A returned gift waits for a source that is down, because that has the better copy. A further ACCEPT-LOSS ends the wait.
 
-use super::inquiry::Inquiry;
 use super::REPEAT;
+use super::inquiry::Inquiry;
 use crate::membership::nodes::{Health, NodeKey};
 use crate::step::{Step, View};
+use crate::sync::SyncCommit;
 use crate::sync::holdings::{Deal, Holdings, Party, Wish};
 use crate::sync::message::{Message, Standing};
 use crate::sync::record::{Record, Stage};
-use crate::sync::SyncCommit;
 use crate::{LogLevel, NodeId};
 use std::sync::Arc;
 

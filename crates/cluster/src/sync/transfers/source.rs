@@ -5,12 +5,12 @@
 //! 3. The slots come back only if the target has refused them, or by the rules of `recovery.rs`.
 
 use super::message::{Kind, Message, NO_RECORD};
-use super::{number_of, INTRODUCTIONS, REMEMBERED};
+use super::{INTRODUCTIONS, REMEMBERED, number_of};
 use crate::membership::nodes::NodeKey;
 use crate::moves::exports::CLIENTS_WAIT;
 use crate::step::{Action, Step, View};
-use crate::sync::holdings::{Deal, Holdings, Party, Wish, MOST_DEALS};
 use crate::sync::SyncCommit;
+use crate::sync::holdings::{Deal, Holdings, MOST_DEALS, Party, Wish};
 use crate::{Handover, LogLevel, NodeId, Output};
 use slot::SlotSet;
 

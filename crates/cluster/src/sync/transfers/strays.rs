@@ -6,9 +6,9 @@
 //!
 //! The keys are hidden meanwhile (`atomic_slots.rs`), and no import opens their slots. The term does not wait for the file.
 
+use crate::Output;
 use crate::step::Step;
 use crate::sync::SyncCommit;
-use crate::Output;
 use slot::SlotSet;
 
 /// After so many ticks a file that could not be written is tried again.

@@ -13,12 +13,12 @@
 //!    source's record is known. A gift in that record is as good as the grant.
 
 use super::message::{Kind, Message, NO_RECORD};
-use super::{number_of, INTRODUCTIONS};
+use super::{INTRODUCTIONS, number_of};
 use crate::membership::nodes::NodeKey;
 use crate::step::{Action, Step, View};
-use crate::sync::holdings::{Deal, Party, Wish, MOST_DEALS};
-use crate::sync::record::Record;
 use crate::sync::SyncCommit;
+use crate::sync::holdings::{Deal, MOST_DEALS, Party, Wish};
+use crate::sync::record::Record;
 use crate::{ImportError, LogLevel, Output, Takeover};
 use slot::SlotSet;
 

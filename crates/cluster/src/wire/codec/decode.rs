@@ -136,8 +136,9 @@ fn decode_heartbeat(frame: &[u8], kind: u16) -> Result<Heartbeat, DecodeError> {
         }
         expect_length(frame, kind, (frame.len() - rest.len()) as u64)?;
     }
-    let entries = frame[HEADER_LEN..gossip_end].chunks_exact(GOSSIP_LEN);
-    let (gossip, gossip_dropped) = match entries.map(decode_gossip).collect::<Option<Vec<_>>>() {
+    let entries = frame[HEADER_LEN..gossip_end].as_chunks::<GOSSIP_LEN>().0.iter();
+    let (gossip, gossip_dropped) = match entries.map(|entry| decode_gossip(entry)).collect::<Option<Vec<_>>>()
+    {
         Some(gossip) => (gossip, 0),
         None => (Vec::new(), count),
     };

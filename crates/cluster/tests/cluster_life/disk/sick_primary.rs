@@ -1,7 +1,7 @@
 //! A primary with a sick disk, which hands over without a save of nodes.conf.
 
 use crate::manual_failovers::lost_writes;
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::FailoverKind;
 
 fn freeze_disk(world: &mut World, index: usize) {

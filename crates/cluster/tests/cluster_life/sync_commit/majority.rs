@@ -1,7 +1,7 @@
 //! A majority of the voters with a member serves: beside sick and slow disks, and when a second fault meets a failover.
 
-use super::{in_sync, settings, LEASE};
-use crate::world::{share, World, NODE_TIMEOUT};
+use super::{LEASE, in_sync, settings};
+use crate::world::{NODE_TIMEOUT, World, share};
 use cluster::Settings;
 
 /// Returns a shard of three voters whose data survives restarts. Member 0 is the primary.

@@ -3,7 +3,7 @@
 mod lost_ends;
 
 use super::in_sync;
-use crate::world::{World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World};
 use cluster::{ClusterError, Handover, ImportError, Takeover};
 use slot::{Slot, SlotSet};
 

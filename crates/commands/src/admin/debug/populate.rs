@@ -11,7 +11,7 @@
 use crate::error::CommandError;
 use crate::framework::{Exec, Visit};
 use keyspace::{ExpiryChange, Form, NewValue};
-use resp::{parse_integer, Args};
+use resp::{Args, parse_integer};
 use std::sync::Arc;
 
 /// What a key takes beside its value, about, in bytes.

@@ -1,6 +1,6 @@
 //! MEMORY DOCTOR: what the figures say, and what to do about it. The signs and their limits are those of Redis.
 
-use super::figures::{ratio, Figures};
+use super::figures::{Figures, ratio};
 use std::fmt::Write;
 
 /// A node that uses less than this is too small to judge.

@@ -56,11 +56,7 @@ pub(crate) fn bytes(sum: i64) -> u64 {
 
 /// Returns a part of a whole, which is 0 if there is nothing.
 pub(crate) fn ratio(part: u64, whole: u64) -> f64 {
-    if whole == 0 {
-        0.0
-    } else {
-        part as f64 / whole as f64
-    }
+    if whole == 0 { 0.0 } else { part as f64 / whole as f64 }
 }
 
 impl Figures {

@@ -3,7 +3,7 @@
 //! A cell is the first bytes of an element, and the bytes of the whole element. No more than that is copied, so the work does not
 //! depend on the size of the value.
 
-use super::{database, index_of, write_key, Outcome, Reading};
+use super::{Outcome, Reading, database, index_of, write_key};
 use crate::framework::Exec;
 use datatypes::extension::ExtensionRef;
 use datatypes::listpack::Item;

@@ -4,14 +4,14 @@
 //! 2. The filters are those of Valkey. Where Redis 7.2 takes the same words and answers otherwise, its reply stays: in KILL a
 //!    second ID replaces the first, and ID needs a number behind it.
 
-use super::list::{flags, ClientType};
 use super::Result;
+use super::list::{ClientType, flags};
 use crate::error::CommandError;
 use crate::framework::ClientRow;
 use crate::state::Session;
 use acl::UserId;
 use config::Config;
-use resp::{parse_integer, Args};
+use resp::{Args, parse_integer};
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 

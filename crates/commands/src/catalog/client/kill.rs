@@ -1,8 +1,8 @@
 //! CLIENT KILL: closes the connections that match a filter.
 
+use super::Result;
 use super::filter::{Filter, Purpose};
 use super::list::session_of;
-use super::Result;
 use crate::error::CommandError;
 use crate::framework::{Exec, Gathered, Visit};
 use resp::{Args, Reply};

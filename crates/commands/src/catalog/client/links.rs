@@ -1,8 +1,8 @@
 //! The links to replicas, to the primary and of imports as clients. The control plane has their sockets, so no core lists them.
 
 use crate::framework::{ClientRow, ClientTraffic, Table, Visit};
-use crate::state::facts::LinkClient;
 use crate::state::Session;
+use crate::state::facts::LinkClient;
 use resp::OwnedBatch;
 use std::sync::Arc;
 

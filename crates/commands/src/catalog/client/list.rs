@@ -4,14 +4,14 @@
 //! (the memory of MULTI, separate reply buffers) are always zero. Programs read the reply as a table, so all lines have the same
 //! fields, and no value has a separator.
 
-use super::filter::{is_filter, Filter, Purpose};
-use super::tracking::redirection;
 use super::Result;
+use super::filter::{Filter, Purpose, is_filter};
+use super::tracking::redirection;
 use crate::error::CommandError;
 use crate::framework::{ClientRow, ClientTraffic, Exec, Gathered, Table, Visit};
 use crate::state::Session;
 use config::Config;
-use resp::{parse_integer, Args, Protocol, Reply};
+use resp::{Args, Protocol, Reply, parse_integer};
 use std::io::Write;
 
 /// The types of clients by which LIST and KILL select.
@@ -164,11 +164,7 @@ pub(super) fn flags(row: &ClientRow, session: &Session) -> String {
 
 /// Returns the newest session of a client: that of the caller has come with the command.
 pub(super) fn session_of<'a>(visit: &'a Visit<'_>, row: &'a ClientRow) -> &'a Session {
-    if row.session.id == visit.session.id {
-        visit.session
-    } else {
-        &row.session
-    }
+    if row.session.id == visit.session.id { visit.session } else { &row.session }
 }
 
 /// CLIENT INFO

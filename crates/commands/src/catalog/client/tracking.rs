@@ -7,7 +7,7 @@ use crate::error::CommandError;
 use crate::framework::{Exec, Gathered, Visit};
 use crate::state::subscribers::Seat;
 use crate::state::tracking::{Options, Tracker};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// `CLIENT TRACKING ON | OFF [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]`
 ///

@@ -1,5 +1,5 @@
 use super::*;
-use crate::scenario::{replica, MiniNode};
+use crate::scenario::{MiniNode, replica};
 use crate::state::facts::ReplicationFacts;
 use std::sync::Arc;
 

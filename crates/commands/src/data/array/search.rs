@@ -1,13 +1,13 @@
 //! The commands that look at the elements in a range, and pass over its empty indexes.
 
-use super::{array_of, bounds, index, write_element, write_list, Outcome};
+use super::{Outcome, array_of, bounds, index, write_element, write_list};
 use crate::error::{ArrayError, CommandError};
-use crate::framework::words::is;
 use crate::framework::Exec;
-use arrays::grep::{Grep, Test, EXPRESSION_MAX, PREDICATES_MAX};
+use crate::framework::words::is;
+use arrays::grep::{EXPRESSION_MAX, Grep, PREDICATES_MAX, Test};
 use arrays::number::{Operation, Total};
 use arrays::{Array, Item};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 const TESTS: [(&str, Test); 4] =
     [("EXACT", Test::Exact), ("MATCH", Test::Contains), ("GLOB", Test::Glob), ("RE", Test::Expression)];
@@ -107,7 +107,7 @@ pub(super) fn argrep(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             Some(test) => match value()? {
                 _ if tests.len() == PREDICATES_MAX => return Err(ArrayError::ManyPredicates.into()),
                 text if test == Test::Expression && text.len() > EXPRESSION_MAX => {
-                    return Err(ArrayError::LongExpression.into())
+                    return Err(ArrayError::LongExpression.into());
                 }
                 text => tests.push((test, text)),
             },

@@ -1,6 +1,6 @@
 //! The commands that change an array.
 
-use super::{index, indexes, unsigned, Outcome};
+use super::{Outcome, index, indexes, unsigned};
 use crate::error::{ArrayError, CommandError};
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
@@ -8,7 +8,7 @@ use arrays::{Array, Before, LAST_INDEX};
 use datatypes::collection::{Collection, Parts};
 use datatypes::extension::{Extension, Undo, Value};
 use keyspace::{ExpiryChange, Key, NewValue, ValueRef};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use std::ops::RangeInclusive;
 
 type Kept = Option<Box<dyn Undo>>;
@@ -95,7 +95,7 @@ fn ring_size(args: Args) -> Result<u64, ArrayError> {
 }
 
 /// Returns the indexes at which a ring of this size gets its next values.
-fn ring_places(array: &Array, size: u64) -> impl Iterator<Item = u64> {
+fn ring_places(array: &Array, size: u64) -> impl Iterator<Item = u64> + use<> {
     std::iter::successors(Some(array.cursor() % size), move |index| Some((index + 1) % size))
 }
 

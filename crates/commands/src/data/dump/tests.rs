@@ -1,7 +1,7 @@
 //! The options of RESTORE, the key that it stores, and what it logs. The tests package exchanges payloads
 //! of all types with a reference server.
 
-use crate::testing::{TestNode, NOW_MS};
+use crate::testing::{NOW_MS, TestNode};
 
 /// Returns what DUMP replies for `key`: the payload of a string, an integer, a list and so on.
 fn payload(node: &mut TestNode, key: &str) -> Vec<u8> {

@@ -1,6 +1,6 @@
 //! The expected replies are those of Redis 7.0.15.
 
-use crate::testing::{TestNode, NOW_MS};
+use crate::testing::{NOW_MS, TestNode};
 
 #[test]
 fn an_expiry_is_set_shown_and_removed() {

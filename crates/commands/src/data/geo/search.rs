@@ -13,16 +13,16 @@
 //! 4. Members at equal distances have Redis's order, which depends on its way of sorting: see `sort/partial.rs`.
 //! 5. Only Valkey has BYPOLYGON, so its result is logged instead of the command.
 
-use super::{position, unit, write_distance, write_position, Outcome};
+use super::{Outcome, position, unit, write_distance, write_position};
 use crate::data::sort::partial;
 use crate::data::sorted_set::log_result;
 use crate::error::CommandError;
 use crate::framework::{Event, Exec, Removal};
-use datatypes::geo::{middle, Found, Position, Search, Shape, Unit};
+use datatypes::geo::{Found, Position, Search, Shape, Unit, middle};
 use datatypes::listpack::Item;
-use datatypes::sorted_set::{parse_score, Conditions, SortedSet, SortedSetRef};
+use datatypes::sorted_set::{Conditions, SortedSet, SortedSetRef, parse_score};
 use keyspace::{ExpiryChange, OwnedValue};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use std::cmp::Ordering;
 
 /// The kind of command. All share their options, except for a few.
@@ -40,11 +40,7 @@ enum Kind {
 
 impl Kind {
     fn source(self) -> usize {
-        if self == Kind::SearchStore {
-            2
-        } else {
-            1
-        }
+        if self == Kind::SearchStore { 2 } else { 1 }
     }
 
     /// Returns the index of the first option.

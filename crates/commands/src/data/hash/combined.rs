@@ -13,10 +13,10 @@
 //! 2. A time in the past removes the fields. HSETEX then sets nothing.
 
 use super::expire::{find_fields, log_persisted, only_fields, read_fields, time};
-use super::usual_order::{with_fields_last, OF_GET, OF_SET};
+use super::usual_order::{OF_GET, OF_SET, with_fields_last};
 use super::{
-    field_time, len_if_overdue, log_expiry, log_fields, note_expired, remove_expired, replaced_expired,
-    write_or_null, Outcome,
+    Outcome, field_time, len_if_overdue, log_expiry, log_fields, note_expired, remove_expired,
+    replaced_expired, write_or_null,
 };
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
@@ -123,25 +123,25 @@ pub(super) fn hsetex(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         return Ok(());
     }
     reply.integer(1);
-    if let NewExpiry::At(at_ms) = new_expiry {
-        if at_ms <= now {
-            let mut gone: Vec<&[u8]> = Vec::new();
-            for field in fields() {
-                // Fields that have already expired are removed, too.
-                if hash.as_ref().contains(field, 0) {
-                    hash.remove(field, now);
-                    gone.push(field);
-                }
+    if let NewExpiry::At(at_ms) = new_expiry
+        && at_ms <= now
+    {
+        let mut gone: Vec<&[u8]> = Vec::new();
+        for field in fields() {
+            // Fields that have already expired are removed, too.
+            if hash.as_ref().contains(field, 0) {
+                hash.remove(field, now);
+                gone.push(field);
             }
-            let is_gone = hash.is_empty();
-            drop(hash);
-            if !gone.is_empty() {
-                cx.happened(key, Event::HSET);
-            }
-            cx.facts.totals.expired_fields += pairs.len() as u64 / 2;
-            log_removed(cx, key, &gone, is_gone);
-            return Ok(());
         }
+        let is_gone = hash.is_empty();
+        drop(hash);
+        if !gone.is_empty() {
+            cx.happened(key, Event::HSET);
+        }
+        cx.facts.totals.expired_fields += pairs.len() as u64 / 2;
+        log_removed(cx, key, &gone, is_gone);
+        return Ok(());
     }
     let expiry = match new_expiry {
         NewExpiry::At(at_ms) => SetExpiry::At(at_ms),

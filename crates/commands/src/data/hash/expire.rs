@@ -13,14 +13,14 @@
 //! 2. Only the fields that changed are logged, without the condition, because a reader of the log could find
 //!    another result for the condition.
 
-use super::usual_order::{with_fields_last, with_time_first, OF_EXPIRE};
-use super::{field_time, log_expiry, log_fields, Outcome};
+use super::usual_order::{OF_EXPIRE, with_fields_last, with_time_first};
+use super::{Outcome, field_time, log_expiry, log_fields};
 use crate::data::expire::Conditions;
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::hash::{ExpirySet, Hash, HashRef, LATEST_EXPIRY};
 use keyspace::Key;
-use resp::{format_integer, parse_integer, Args, Reply};
+use resp::{Args, Reply, format_integer, parse_integer};
 
 /// Redis 8 refuses commands with a later time, in unix milliseconds, also from its primary.
 const LATEST_IN_REDIS: u64 = (1 << 46) - 1;

@@ -4,13 +4,13 @@
 //! With a negative count, fields are drawn one by one and may repeat. Together with their values they are pairs in
 //! RESP3, and a flat array in RESP2.
 
-use super::{field_time, write_item, Outcome};
+use super::{Outcome, field_time, write_item};
 use crate::error::CommandError;
-use crate::framework::limits::longest_reply;
 use crate::framework::Exec;
+use crate::framework::limits::longest_reply;
 use datatypes::hash::HashRef;
 use datatypes::listpack::Item;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// `HRANDFIELD key [count [WITHVALUES]]`. A positive count asks for different fields, a negative one for so many
 /// draws.

@@ -1,7 +1,7 @@
 //! Unless a test says otherwise, the expected replies are those of Redis 7.0.15.
 //! The expiry of fields follows the documentation of Redis 7.4 and 8 and Valkey 9.
 
-use crate::testing::{TestNode, NOW_MS};
+use crate::testing::{NOW_MS, TestNode};
 
 #[track_caller]
 fn check_all(node: &mut TestNode, lines: &[(&str, &str)]) {

@@ -5,7 +5,7 @@
 //! ```
 
 use crate::framework::Exec;
-use resp::{parse_integer, Args, OwnedBatch};
+use resp::{Args, OwnedBatch, parse_integer};
 
 /// The options of HEXPIRE and its variants, of HGETEX, and of HSETEX.
 pub(super) const OF_EXPIRE: &[&[u8]] = &[b"nx", b"xx", b"gt", b"lt"];

@@ -3,8 +3,8 @@
 //! Each command has a function that reads its arguments into a [`Request`]. The handler and the undo of scripts share it.
 
 use super::get::write_number;
-use super::portable::{has_float_type, log_steps, whole, KEEPS_EMPTIED};
-use super::{budget, integer, is_for_valkey, last_path, origin, origin_of_clients, parse_path, Outcome};
+use super::portable::{KEEPS_EMPTIED, has_float_type, log_steps, whole};
+use super::{Outcome, budget, integer, is_for_valkey, last_path, origin, origin_of_clients, parse_path};
 use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
@@ -110,7 +110,7 @@ fn change(
         let last = match chosen.or(all.first()) {
             None => return Err(CommandError::no_such_path(name)),
             Some(Done::WrongType(_)) if matches!(write, Write::Toggle) => {
-                return Err(CommandError::not_a_bool(name))
+                return Err(CommandError::not_a_bool(name));
             }
             Some(Done::WrongType(found)) => return Err(CommandError::wrong_json_type(expected, *found)),
             Some(last) => last,

@@ -1,6 +1,6 @@
 //! JSON.GET, JSON.MGET and JSON.RESP: the values themselves. Only these commands take a path that computes a value.
 
-use super::{document, is, is_for_valkey, last_path, origin, parse_path, Outcome};
+use super::{Outcome, document, is, is_for_valkey, last_path, origin, parse_path};
 use crate::error::CommandError;
 use crate::framework::Exec;
 use datatypes::Decimal;
@@ -20,7 +20,7 @@ pub(super) fn get(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
             // The first version of the module had this option, and clients still send it.
             _ if is(arg, "noescape") => continue,
             _ if is(arg, "format") && rest.len() > 0 => {
-                return Err(CommandError::unsupported_json_option("FORMAT"))
+                return Err(CommandError::unsupported_json_option("FORMAT"));
             }
             _ => {
                 others.extend(first.map(|_| arg));

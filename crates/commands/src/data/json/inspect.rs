@@ -1,6 +1,6 @@
 //! The commands that answer with a fact about each match: its type, its length, its names, its memory.
 
-use super::{document, integer, is_for_valkey, last_path, parse_path, Outcome};
+use super::{Outcome, document, integer, is_for_valkey, last_path, parse_path};
 use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::spec::help;
@@ -209,7 +209,7 @@ fn measure(
 fn select<'a>(
     path: &Path<'_>,
     root: Json<'a>,
-) -> Result<impl std::ops::Deref<Target = [Json<'a>]>, json::Error> {
+) -> Result<impl std::ops::Deref<Target = [Json<'a>]> + use<'a>, json::Error> {
     let mut budget = Budget::limited();
     budget.allow(root.text_len());
     path.select(root, &mut budget)

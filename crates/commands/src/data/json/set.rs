@@ -2,9 +2,9 @@
 //!
 //! A new root takes the place of the old document, which is freed in steps. The key keeps its expiry.
 
-use super::change::{apply, Request};
+use super::change::{Request, apply};
 use super::portable::{has_dependent_triples, is_portable_mset, log_steps, whole};
-use super::{budget, is, last_path, origin, parse_path, Outcome};
+use super::{Outcome, budget, is, last_path, origin, parse_path};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::collection::{Collection, Parts};

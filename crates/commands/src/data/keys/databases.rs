@@ -16,7 +16,7 @@ use crate::error::CommandError;
 use crate::framework::{Exec, Gathered, Visit};
 use cluster::RoutingMap;
 use keyspace::Expired;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use slot::Slot;
 
 pub(super) fn no_check(_: &Exec, _: Args) -> Outcome {
@@ -164,11 +164,7 @@ pub(super) fn check_swap(cx: &Exec, args: Args) -> Outcome {
         u32::try_from(*number)
             .is_ok_and(|db| db < cx.config.databases().max(cx.config.usable_databases().into()))
     };
-    if numbers.iter().all(exists) {
-        Ok(())
-    } else {
-        Err(CommandError::NoSuchDb)
-    }
+    if numbers.iter().all(exists) { Ok(()) } else { Err(CommandError::NoSuchDb) }
 }
 
 pub(super) fn swap_here(visit: &mut Visit, args: Args, _: &mut Gathered) {

@@ -5,8 +5,7 @@ use crate::testing::TestNode;
 const LFU_ONLY: &str = "-ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note \
                         that when switching between policies at runtime LRU and LFU data will take some time to \
                         adjust.";
-const NO_LFU: &str =
-    "-ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when \
+const NO_LFU: &str = "-ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when \
                       switching between policies at runtime LRU and LFU data will take some time to adjust.";
 
 #[test]

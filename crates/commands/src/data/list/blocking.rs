@@ -4,9 +4,9 @@
 //! one of its keys changes, the command runs again from the beginning, so it keeps no state. It is logged as
 //! its non-blocking form.
 
-use super::take::{end_named, move_element, pop_from_first, MultiPop};
 use super::Outcome;
-use crate::framework::blocking::{until_of_seconds, Timeout};
+use super::take::{MultiPop, end_named, move_element, pop_from_first};
+use crate::framework::blocking::{Timeout, until_of_seconds};
 use crate::framework::{Exec, Wait};
 use datatypes::list::End;
 use keyspace::ValueType;

@@ -4,7 +4,7 @@ use super::not_below;
 use super::take::end_named;
 use crate::framework::patch::{Changes, ListChange};
 use datatypes::list::{End, ListRef};
-use resp::{parse_integer, Args};
+use resp::{Args, parse_integer};
 
 pub(super) const PUSHES_LEFT: Changes = Changes::ListEnds(|_, _, _| Some(ListChange::Pushes(End::Front)));
 pub(super) const PUSHES_RIGHT: Changes = Changes::ListEnds(|_, _, _| Some(ListChange::Pushes(End::Back)));

@@ -13,13 +13,13 @@
 //! 2. An element can be moved within one list. It is taken out and put back before the encoding is checked, as in
 //!    Redis.
 
-use super::{not_below, write_element, Outcome};
+use super::{Outcome, not_below, write_element};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use crate::state::pops::Source;
 use datatypes::list::{End, List, ListRef};
 use keyspace::{Key, Readable, Stored};
-use resp::{format_integer, Args, Reply};
+use resp::{Args, Reply, format_integer};
 use std::ops::Range;
 
 /// `LPOP key [count]`

@@ -13,11 +13,11 @@
 //!    ends at the first slot that belongs to an earlier core, is lent, or that this node does not serve.
 //! 3. A slot that is moving has keys on two nodes. A step ends in front of it, and admission answers TRYAGAIN to its cursor.
 
-use super::{collection, write_keys, Filter, Found, Outcome};
+use super::{Filter, Found, Outcome, collection, write_keys};
 use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::extension::type_names;
-use crate::framework::table::{at, Categories, Command, EveryCore, Flags, Run, Trait};
+use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait, at};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Visit};
 use crate::spec::key_flags::NOT_KEY;
@@ -25,7 +25,7 @@ use crate::state::facts::CoreFacts;
 use cluster::RoutingMap;
 use keyspace::Cursor;
 use resp::{Args, Reply};
-use slot::{slot_of, Slot, SlotRange};
+use slot::{Slot, SlotRange, slot_of};
 
 /// CLUSTERSCAN.
 pub(super) const CLUSTER_SCAN: Command =

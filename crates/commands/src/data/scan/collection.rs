@@ -25,7 +25,7 @@ use super::stamp::Stamp;
 use crate::error::CommandError;
 use crate::framework::Exec;
 use config::glob;
-use resp::{parse_integer, Args, Protocol, Reply};
+use resp::{Args, Protocol, Reply, parse_integer};
 
 /// The options of HSCAN, SSCAN or ZSCAN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,15 +3,15 @@
 //! `node` takes the [`Query`] of a command to the cores, and brings what they have told to [`finish`]. In a transaction or a script
 //! one core has all keys and indexes, and does the same at once.
 
-use super::{family, index_of, unknown_index, Outcome};
+use super::{Outcome, family, index_of, unknown_index};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::facts::NodeFacts;
-use crate::state::search::{check_alone, Cursor, Defined, Query, Reading, Step, Task, Told};
 use crate::state::Session;
+use crate::state::facts::NodeFacts;
+use crate::state::search::{Cursor, Defined, Query, Reading, Step, Task, Told, check_alone};
 use config::Config;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use search::{Answer, Family, Figures, Hybrid, InfoOptions, Request, Status};
 use std::sync::Arc;
 

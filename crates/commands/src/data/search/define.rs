@@ -7,11 +7,11 @@
 //! 3. FT.DROPINDEX DD first has the cores delete the keys in steps. The tour deletes those that have come meanwhile.
 //! 4. In a cluster, the change of a client is noted for the ledger, and its reply waits until the other nodes have it.
 
-use super::{denial, family, index_of, permit, unknown_index, Outcome};
+use super::{Outcome, denial, family, index_of, permit, unknown_index};
 use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::search::{check_alone, has_all_slots, Catalog, Defined, Query, Room, Step, Task, Told};
+use crate::state::search::{Catalog, Defined, Query, Room, Step, Task, Told, check_alone, has_all_slots};
 use cluster::{ClusterState, RoutingMap};
 use resp::{Args, Reply};
 use search::{Definition, Family};
@@ -116,11 +116,7 @@ fn is_stream(visit: &Visit<'_>) -> bool {
 
 /// Returns the family whose defaults a definition has. A stream means the same on every node.
 fn family_of_sender(visit: &Visit<'_>) -> Family {
-    if is_stream(visit) {
-        Family::Redis
-    } else {
-        family(visit.config)
-    }
+    if is_stream(visit) { Family::Redis } else { family(visit.config) }
 }
 
 fn as_sent(args: Args<'_>) -> Vec<Vec<u8>> {
@@ -205,10 +201,10 @@ fn alias(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Ve
         () if catalog.named(alias).is_some()
             || is_known && args.get(0).eq_ignore_ascii_case(b"ft.aliasadd") =>
         {
-            return Err(CommandError::alias_exists())
+            return Err(CommandError::alias_exists());
         }
         () if alias.len() > MOST || !is_known && catalog.aliases().len() >= MOST => {
-            return Err(CommandError::too_many_indexes())
+            return Err(CommandError::too_many_indexes());
         }
         () => {}
     }
@@ -219,11 +215,7 @@ fn alias(visit: &Visit<'_>, catalog: &mut Catalog, args: Args<'_>) -> Outcome<Ve
 /// FT.ALIASDEL alias
 fn check_unalias(cx: &Exec<'_>, args: Args<'_>) -> Outcome {
     check_index(cx, args, 1).map_err(|error| {
-        if error == unknown_index(cx.config, args.get(1)) {
-            CommandError::unknown_alias()
-        } else {
-            error
-        }
+        if error == unknown_index(cx.config, args.get(1)) { CommandError::unknown_alias() } else { error }
     })
 }
 

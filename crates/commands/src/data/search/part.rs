@@ -1,9 +1,9 @@
 //! FT._PART and FT._PURGE, by which another node asks for this node's part of a query, or of FT.DROPINDEX DD.
 
-use super::{ask, permit, Outcome};
+use super::{Outcome, ask, permit};
 use crate::error::CommandError;
-use crate::framework::table::EveryCore;
 use crate::framework::Exec;
+use crate::framework::table::EveryCore;
 use crate::state::search::part::{read_order, write_reply};
 use crate::state::search::{Query, Task};
 use resp::Args;
@@ -44,11 +44,11 @@ pub(super) fn query(cx: &Exec<'_>, args: Args<'_>) -> Outcome<Option<Query>> {
         }
     };
     // The node that has asked makes the answer.
-    if let Some(reading) = query.reading.take() {
-        if !order.counts || !matches!(query.ask.task, Task::Statistics(_)) {
-            let request = Arc::clone(reading.answer.request());
-            query.ask.task = Task::Run(request, order.statistics.map(Arc::new), Arc::new(order.round));
-        }
+    if let Some(reading) = query.reading.take()
+        && (!order.counts || !matches!(query.ask.task, Task::Statistics(_)))
+    {
+        let request = Arc::clone(reading.answer.request());
+        query.ask.task = Task::Run(request, order.statistics.map(Arc::new), Arc::new(order.round));
     }
     query.ask.until_ms =
         if order.timeout_ms == 0 { u64::MAX } else { now_ms.saturating_add(order.timeout_ms) };

@@ -11,12 +11,12 @@
 //! 3. A ..STORE command with an empty result removes its destination. If the destination did not exist, nothing
 //!    has changed.
 
-use super::{write_member, Outcome};
+use super::{Outcome, write_member};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec, Removal};
 use datatypes::set::{self, Set, SetRef};
 use keyspace::{Entry, ExpiryChange, Key, OwnedValue, Readable, View};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// SINTER key [key ...]
 pub(super) fn sinter(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {

@@ -5,14 +5,14 @@
 //! 2. Each choice has the same probability. With a positive count, the members differ and their order has no
 //!    meaning. With a negative count, members are drawn one by one and may repeat.
 
-use super::{write_member, Outcome};
+use super::{Outcome, write_member};
 use crate::error::CommandError;
 use crate::framework::limits::longest_reply;
 use crate::framework::{Event, Exec, Removal};
 use crate::state::pops::Source;
 use datatypes::set::{Set, SetRef};
 use keyspace::{ExpiryChange, OwnedValue, Stored};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use std::mem;
 
 /// The greatest number of members in one SREM of the log.

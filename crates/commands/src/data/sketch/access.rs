@@ -2,8 +2,8 @@
 
 use super::Outcome;
 use crate::error::CommandError;
-pub(super) use crate::framework::words::write_double;
 use crate::framework::Exec;
+pub(super) use crate::framework::words::write_double;
 use datatypes::collection::{Collection, Parts};
 use datatypes::extension::{Extension, ExtensionRef, Value};
 use datatypes::parse_i64;

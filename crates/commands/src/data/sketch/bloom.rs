@@ -1,15 +1,15 @@
 //! The commands on Bloom filters.
 
 use super::access::{create, integer_in, probability, read};
-use super::filter::{add_items, insert_options, Filter};
-use super::{chunks, Outcome};
+use super::filter::{Filter, add_items, insert_options};
+use super::{Outcome, chunks};
 use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Undo, Value};
 use keyspace::Key;
 use resp::{Args, Reply};
-use sketches::bloom::{Shape, MAX_EXPANSION, MIN_ERROR_RATE};
+use sketches::bloom::{MAX_EXPANSION, MIN_ERROR_RATE, Shape};
 use sketches::{Bloom, Refused};
 
 impl Filter for Bloom {

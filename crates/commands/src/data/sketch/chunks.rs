@@ -1,7 +1,7 @@
 //! SCANDUMP and LOADCHUNK, for both kinds of filters. `sketches::chunks` has the format.
 
-use super::access::{change, integer_in, read_for_write, store, with_room};
 use super::Outcome;
+use super::access::{change, integer_in, read_for_write, store, with_room};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use resp::{Args, Reply};

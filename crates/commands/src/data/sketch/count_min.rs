@@ -1,18 +1,18 @@
 //! The commands on Count-Min sketches.
 
+use super::Outcome;
 use super::access::{
     change, create, increments, integer_in, probability, read, read_all, read_for_write, source_keys, store,
     write_info,
 };
-use super::Outcome;
 use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Extension, Undo, Value};
 use datatypes::parse_i64;
 use resp::{Args, Reply};
-use sketches::count_min::{dimensions, MAX_DEPTH};
 use sketches::CountMin;
+use sketches::count_min::{MAX_DEPTH, dimensions};
 
 /// CMS.INITBYDIM key width depth
 pub(super) fn initbydim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {

@@ -1,15 +1,15 @@
 //! The commands on Cuckoo filters.
 
 use super::access::{change, create, integer_in, read, write_info};
-use super::filter::{add_items, insert_options, Filter};
-use super::{chunks, Outcome};
+use super::filter::{Filter, add_items, insert_options};
+use super::{Outcome, chunks};
 use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Undo, Value};
 use keyspace::Key;
 use resp::{Args, Reply};
-use sketches::cuckoo::{Shape, MAX_EXPANSION, MAX_FILTERS};
+use sketches::cuckoo::{MAX_EXPANSION, MAX_FILTERS, Shape};
 use sketches::{Cuckoo, Refused, Room};
 
 impl Filter for Cuckoo {
@@ -34,7 +34,7 @@ enum Adding {
 
 impl Adding {
     /// Returns the function that adds an item in this way. A primary has logged only the items that its own limit allowed.
-    fn function(self, cx: &Exec) -> impl Fn(&mut Cuckoo, &[u8], Room<'_>) -> Result<bool, Refused> {
+    fn function(self, cx: &Exec) -> impl Fn(&mut Cuckoo, &[u8], Room<'_>) -> Result<bool, Refused> + use<> {
         let most =
             if cx.session.stream.is_some() { MAX_FILTERS } else { cx.config.cf_max_expansions().into() };
         move |filter, item, room| match self == Adding::IfNew && filter.contains(item) {

@@ -1,7 +1,7 @@
 //! What the commands on Bloom and Cuckoo filters share: looking items up, and adding them to a filter that may be made or grow.
 
-use super::access::{change, read};
 use super::Outcome;
+use super::access::{change, read};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::extension::Value;

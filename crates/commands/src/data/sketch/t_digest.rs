@@ -3,14 +3,14 @@
 use super::access::{
     change, integer_in, read, read_all, read_for_write, source_keys, store, write_double, write_info,
 };
-use super::{access, Outcome};
+use super::{Outcome, access};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Extension, Value};
 use datatypes::sorted_set::parse_score;
 use resp::{Args, Reply};
-use sketches::t_digest::MAX_COMPRESSION;
 use sketches::TDigest;
+use sketches::t_digest::MAX_COMPRESSION;
 use smallvec::SmallVec;
 
 const DEFAULT_COMPRESSION: u32 = 100;

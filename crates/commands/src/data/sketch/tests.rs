@@ -5,7 +5,7 @@ mod filters;
 
 use crate::framework::patch::{Call, Patch};
 use crate::framework::{Table, TypeLimits};
-use crate::testing::{check, TestNode};
+use crate::testing::{TestNode, check};
 use resp::OwnedBatch;
 
 const WRONG_TYPE: &str = "-WRONGTYPE Operation against a key holding the wrong kind of value";

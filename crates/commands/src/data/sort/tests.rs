@@ -155,8 +155,8 @@ fn a_primary_may_use_patterns_in_a_cluster_and_an_import_those_of_its_slot() {
     node.follow_a_source();
     node.check("SORT {t}l BY {t}w* GET # GET fixed", "*4 $1 2 $-1 $1 1 $-1");
     for pattern in ["w*", "{u}w*", "*{t}", "{t*}", "t*"] {
-        assert!(node
-            .run(&format!("SORT {{t}}l GET {pattern}"))
-            .starts_with("-ERR GET option of SORT denied"));
+        assert!(
+            node.run(&format!("SORT {{t}}l GET {pattern}")).starts_with("-ERR GET option of SORT denied")
+        );
     }
 }

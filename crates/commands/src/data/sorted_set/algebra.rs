@@ -13,14 +13,14 @@
 //! 4. Elements are borrowed from the sets until the result is written or stored.
 //! 5. Only Redis 8 has AGGREGATE COUNT, so its result is logged instead of the command.
 
-use super::{begin, gather, log_result, store_result, write_element, Outcome};
+use super::{Outcome, begin, gather, log_result, store_result, write_element};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::listpack::Item;
 use datatypes::set::SetRef;
-use datatypes::sorted_set::{parse_score, SortedSetRef};
+use datatypes::sorted_set::{SortedSetRef, parse_score};
 use keyspace::{Entry, Key, ValueRef, ValueType, View};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use std::borrow::Cow;
 use std::collections::hash_map::{self, HashMap};
 
@@ -140,11 +140,7 @@ impl Aggregate {
 
 /// Replaces a score that is not a number by 0 (rule 3).
 fn or_zero(score: f64) -> f64 {
-    if score.is_nan() {
-        0.0
-    } else {
-        score
-    }
+    if score.is_nan() { 0.0 } else { score }
 }
 
 /// The arguments of a command. Every key holds a set, a sorted set, or nothing.

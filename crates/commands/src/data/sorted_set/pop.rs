@@ -11,16 +11,16 @@
 //! The replies differ: ZPOPMIN gives a flat array, or pairs in RESP3 if it has a count. ZMPOP always gives pairs.
 //! BZPOPMIN gives key, member and score.
 
-use super::{write_double, write_member, Outcome};
+use super::{Outcome, write_double, write_member};
 use crate::error::CommandError;
-use crate::framework::blocking::{until_of_seconds, Timeout};
+use crate::framework::blocking::{Timeout, until_of_seconds};
 use crate::framework::patch::Changes;
 use crate::framework::{Event, Exec, Wait};
 use crate::state::pops::Source;
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{SortedSet, SortedSetRef};
 use keyspace::{Key, ValueType};
-use resp::{format_integer, parse_integer, Args, Reply};
+use resp::{Args, Reply, format_integer, parse_integer};
 use std::ops::Range;
 
 /// The end from which elements are taken.

@@ -4,12 +4,12 @@
 //! more gives them from the highest to the lowest, as in Redis. With a negative count, members are drawn one by
 //! one and may repeat.
 
-use super::{begin, write_element, write_member, Outcome};
+use super::{Outcome, begin, write_element, write_member};
 use crate::error::CommandError;
-use crate::framework::limits::longest_reply;
 use crate::framework::Exec;
+use crate::framework::limits::longest_reply;
 use datatypes::sorted_set::SortedSetRef;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// `ZRANDMEMBER key [count [WITHSCORES]]`. A positive count asks for different members, a negative one for so many
 /// draws.

@@ -10,12 +10,12 @@
 //! 2. A negative offset of LIMIT skips all elements; a negative count means all of them.
 //! 3. In a range by rank, LIMIT with the count -1 is accepted and has no effect.
 
-use super::{begin, gather, store_result, write_element, Outcome};
+use super::{Outcome, begin, gather, store_result, write_element};
 use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::{Event, Exec};
-use datatypes::sorted_set::{ranks_between, LexRange, ScoreRange, SortedSet, SortedSetRef};
-use resp::{parse_integer, Args, Reply};
+use datatypes::sorted_set::{LexRange, ScoreRange, SortedSet, SortedSetRef, ranks_between};
+use resp::{Args, Reply, parse_integer};
 
 /// The kind of range: its two ends are ranks, scores or members.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -48,11 +48,7 @@ impl<'a> Range<'a> {
             Range::Rank(start, stop) => {
                 let len = set.len();
                 let ranks = ranks_between(*start, *stop, len);
-                if reverse {
-                    len - ranks.end..len - ranks.start
-                } else {
-                    ranks
-                }
+                if reverse { len - ranks.end..len - ranks.start } else { ranks }
             }
             Range::Score(range) => set.ranks_by_score(range),
             Range::Lex(range) => set.ranks_by_lex(range, reverse),

@@ -14,12 +14,12 @@
 use super::delete::References;
 use super::producers::{self, Sender};
 use super::trim::{exact_arguments, trim_with};
-use super::{free_later, id_of, id_text, write_id, Outcome};
+use super::{Outcome, free_later, id_of, id_text, write_id};
 use crate::error::CommandError;
 use crate::framework::patch::{Call, Changes};
 use crate::framework::{Event, Exec};
 use datatypes::stream::{AddError, Counters, NewId, Stream, StreamId, Trim, Trimmed, Trimming};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// The options of XADD and XTRIM.
 struct Options<'a> {

@@ -8,12 +8,12 @@
 //! 1. The options are checked after the key's type. The ids are checked only if the stream and the group exist.
 //! 2. Both are logged as XACK and XDEL, which every replica knows.
 
-use super::effects::{log_deleted, Named};
-use super::{ids_of, Outcome};
+use super::effects::{Named, log_deleted};
+use super::{Outcome, ids_of};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::stream::Stream;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// The replies for one id.
 const NOT_FOUND: i64 = -1;

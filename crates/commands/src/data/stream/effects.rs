@@ -11,7 +11,7 @@
 //! Each of these commands states the result, so it may be applied twice.
 
 use crate::framework::Effects;
-use datatypes::stream::{Delivery, Group, StreamId, RELEASED};
+use datatypes::stream::{Delivery, Group, RELEASED, StreamId};
 use resp::format_integer;
 
 use super::id_text;

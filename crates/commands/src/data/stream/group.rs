@@ -6,12 +6,12 @@
 //! 2. Destroying a group touches its stream, so that clients which wait for the group in XREADGROUP get an error.
 //! 3. For WATCH, groups are no part of the key, as in Redis.
 
-use super::{free_later, id_of, Outcome};
+use super::{Outcome, free_later, id_of};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::stream::{Stream, StreamId, StreamLarge};
 use keyspace::Edit;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 const HELP: &[&str] = &[
     "CREATE <key> <groupname> <id|$> [option]",

@@ -7,11 +7,11 @@
 //! released entries. Then it has all fields of Redis 8.8.
 
 use super::producers::default_window;
-use super::{write_entries, write_entry, write_id, write_owner, Outcome};
+use super::{Outcome, write_entries, write_entry, write_id, write_owner};
 use crate::error::CommandError;
 use crate::framework::Exec;
 use datatypes::stream::{Consumer, ConsumerId, Group, Producers, StreamId, StreamLarge, StreamRef};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// How many entries FULL shows without COUNT.
 const SHOWN: usize = 10;

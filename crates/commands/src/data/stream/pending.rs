@@ -8,12 +8,12 @@
 //! 3. A claim may make an entry due for clients that wait in XREADGROUP with CLAIM, so they look again.
 
 use super::effects::Named;
-use super::{end_of, id_of, ids_of, release, start_of, write_entry, write_id, write_owner, Outcome};
+use super::{Outcome, end_of, id_of, ids_of, release, start_of, write_entry, write_id, write_owner};
 use crate::error::CommandError;
 use crate::framework::{Effects, Event, Exec};
-use datatypes::stream::{Claim, Claimed, Delivery, Group, Stream, StreamId, StreamRef, RELEASED};
+use datatypes::stream::{Claim, Claimed, Delivery, Group, RELEASED, Stream, StreamId, StreamRef};
 use keyspace::Key;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// The greatest COUNT of XAUTOCLAIM, which examines up to ten times as many entries. Redis's limit keeps the
 /// size of its list of ids within a signed number.

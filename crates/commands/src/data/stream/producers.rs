@@ -6,12 +6,12 @@
 //! 3. The primary decides what is a duplicate, because the clocks of nodes differ. Redis sends a duplicate with the id `*`,
 //!    and it is never added. An entry that comes with its id is always added.
 
-use super::{free_later, id_of, Outcome};
+use super::{Outcome, free_later, id_of};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use config::Config;
 use datatypes::stream::{Producers, Stream, StreamId, StreamLarge, Window};
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use std::borrow::Cow;
 use xxhash_rust::xxh3::Xxh3Default;
 

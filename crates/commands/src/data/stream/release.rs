@@ -11,12 +11,12 @@
 //!    drops a pending entry. Other servers drop the entry in both cases.
 
 use super::effects::Named;
-use super::{ids_of, write_id, Outcome};
+use super::{Outcome, ids_of, write_id};
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
-use datatypes::stream::{Claim, Delivery, Stream, StreamId, MOST_DELIVERIES, RELEASED};
+use datatypes::stream::{Claim, Delivery, MOST_DELIVERIES, RELEASED, Stream, StreamId};
 use keyspace::Key;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 
 /// What becomes of the number of an entry's deliveries.
 #[derive(Clone, Copy)]

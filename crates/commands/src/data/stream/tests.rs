@@ -2,9 +2,9 @@
 
 mod newer;
 
-use crate::framework::blocking::Timeout;
 use crate::framework::Wait;
-use crate::testing::{TestNode, NOW_MS};
+use crate::framework::blocking::Timeout;
+use crate::testing::{NOW_MS, TestNode};
 use keyspace::ValueType;
 
 #[test]

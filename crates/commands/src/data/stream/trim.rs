@@ -11,7 +11,7 @@
 //!    It cannot set 0-0, so primary and replicas then all get 0-1.
 
 use super::delete::References;
-use super::effects::{log_deleted, Named};
+use super::effects::{Named, log_deleted};
 use super::id_text;
 use crate::framework::Effects;
 use datatypes::stream::{Counters, StreamId, StreamLarge, Trim, Trimmed, Trimming};

@@ -2,7 +2,7 @@
 //!
 //! A *digest* is the XXH3 hash of a value, as 16 hexadecimal digits. A client sends it in place of a long value.
 
-use super::{delete, string, Outcome};
+use super::{Outcome, delete, string};
 use crate::error::CommandError;
 use crate::framework::Exec;
 use keyspace::Key;

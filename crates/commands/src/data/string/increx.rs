@@ -10,13 +10,13 @@
 //! 3. With ENX, a key that has an expiry keeps it.
 
 use super::options::{Expiry, Unit};
-use super::{integer, log_set, string, Outcome};
+use super::{Outcome, integer, log_set, string};
 use crate::data::expire::is_over;
 use crate::error::CommandError;
 use crate::framework::{Event, Exec, Removal};
 use datatypes::LongDouble;
 use keyspace::{ExpiryChange, Form, Key, NewValue};
-use resp::{format_integer, parse_integer, Args, Reply};
+use resp::{Args, Reply, format_integer, parse_integer};
 
 pub(super) fn increx(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let options = Options::read(args)?;

@@ -1,7 +1,7 @@
 //! The options of SET, GETEX and MSETEX: conditions, and the expiry.
 
 use super::compare::{Comparison, Test};
-use super::{integer, Outcome};
+use super::{Outcome, integer};
 use crate::error::CommandError;
 use crate::framework::{Exec, Now};
 use crate::state::Session;

@@ -1,7 +1,7 @@
 //! The expected replies are those of Redis 7.0.15.
 
 use crate::framework::Happened;
-use crate::testing::{TestNode, NOW_MS};
+use crate::testing::{NOW_MS, TestNode};
 
 #[test]
 fn get_and_set() {

@@ -2,8 +2,8 @@
 
 use super::Outcome;
 use crate::error::CommandError;
-use crate::framework::further::Outlook;
 use crate::framework::Exec;
+use crate::framework::further::Outlook;
 pub(super) use crate::state::search::series::series_of;
 use datatypes::collection::Large;
 use datatypes::sorted_set::parse_score;

@@ -1,19 +1,19 @@
 //! The commands that change samples: TS.ADD, TS.MADD, TS.INCRBY, TS.DECRBY and TS.DEL.
 
 use super::access::{existing, finite, foresee, natural, series_of};
-use super::create::{defaults, make, Named};
+use super::create::{Named, defaults, make};
 use super::links::{self, NO_COMPACTION};
-use super::{request, Outcome};
+use super::{Outcome, request};
 use crate::error::CommandError;
 use crate::framework::further::Outlook;
 use crate::framework::patch::Call;
 use crate::framework::words::is;
 use crate::framework::{Event, Exec};
+use datatypes::Decimal;
 use datatypes::extension::{Undo, Value};
 use datatypes::sorted_set::parse_score;
-use datatypes::Decimal;
 use keyspace::Key;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use timeseries::{Added, Policy, Sample, Series};
 
 fn read_time(text: &[u8], now_ms: u64) -> Outcome<u64> {

@@ -1,7 +1,7 @@
 //! TS.CREATE and TS.ALTER, and the options by which other commands create a series.
 
-use super::access::{change, existing, finite, natural, taken, unparsed};
 use super::Outcome;
+use super::access::{change, existing, finite, natural, taken, unparsed};
 use crate::error::CommandError;
 use crate::framework::words::is;
 use crate::framework::{Event, Exec};
@@ -93,7 +93,7 @@ impl<'a> Named<'a> {
     }
 
     pub fn labels(&self) -> Box<[Label]> {
-        self.label_words().chunks_exact(2).map(|pair| (pair[0].into(), pair[1].into())).collect()
+        self.label_words().as_chunks::<2>().0.iter().map(|pair| (pair[0].into(), pair[1].into())).collect()
     }
 
     /// Returns the names and the values of the labels in turn.

@@ -1,10 +1,10 @@
 //! TS.INFO.
 
 use super::access::existing;
-use super::{links, Outcome};
+use super::{Outcome, links};
 use crate::error::CommandError;
-use crate::framework::words::{is, write_double};
 use crate::framework::Exec;
+use crate::framework::words::{is, write_double};
 use crate::state::search::series::write_labels;
 use datatypes::extension::Value;
 use resp::{Args, Reply};

@@ -4,8 +4,8 @@
 //! both are restored. In a cluster both keys have one slot, unless the node has all slots and allows the client commands on several.
 
 use super::access::{change, existing, foresee, natural, series_of};
-use super::create::{defaults, make, Named, MOST_LABELS};
-use super::{request, Outcome};
+use super::create::{MOST_LABELS, Named, defaults, make};
+use super::{Outcome, request};
 use crate::error::CommandError;
 use crate::framework::further::Outlook;
 use crate::framework::words::is;

@@ -2,16 +2,16 @@
 //!
 //! They go the way of [search queries](crate::state::search::series). In a transaction or a script one core has all keys, and answers at once.
 
-use super::{request, Outcome};
+use super::{Outcome, request};
 use crate::error::CommandError;
 use crate::framework::rights::Call;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
+use crate::state::Session;
 use crate::state::facts::NodeFacts;
 use crate::state::search::part::read_order;
 use crate::state::search::series::{Answer, Round};
-use crate::state::search::{check_alone, has_all_slots, Query, Step, Task, Told};
-use crate::state::Session;
+use crate::state::search::{Query, Step, Task, Told, check_alone, has_all_slots};
 use config::Config;
 use resp::{Args, Reply};
 use std::sync::Arc;

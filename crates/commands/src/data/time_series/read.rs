@@ -2,14 +2,14 @@
 
 use super::access::{existing, foresee, natural};
 use super::request::Request;
-use super::{links, Outcome};
+use super::{Outcome, links};
 use crate::error::CommandError;
-use crate::framework::blocking::{until_of_milliseconds, Timeout, Wait};
+use crate::framework::Exec;
+use crate::framework::blocking::{Timeout, Wait, until_of_milliseconds};
 use crate::framework::further::Outlook;
 use crate::framework::words::is;
-use crate::framework::Exec;
-use crate::state::search::series::{fit, RowWriter, Rows, RESULT_BYTES};
 use crate::state::search::Held;
+use crate::state::search::series::{RESULT_BYTES, RowWriter, Rows, fit};
 use keyspace::ValueType;
 use resp::{Args, Reply};
 use timeseries::{Range, Sample, Series};

@@ -1,13 +1,13 @@
 //! The arguments of the commands that read a span of time, or choose series by their labels.
 
-use super::access::{natural, unparsed};
 use super::Outcome;
+use super::access::{natural, unparsed};
 use crate::error::CommandError;
 use crate::framework::words::is;
 use crate::state::search::series::{Selection, Shown, Wanted};
 use datatypes::sorted_set::parse_score;
 use resp::Args;
-use timeseries::{Aggregation, Aggregator, Buckets, Filter, Range, Reducer, Stamp, LATEST_TIME};
+use timeseries::{Aggregation, Aggregator, Buckets, Filter, LATEST_TIME, Range, Reducer, Stamp};
 
 /// The most aggregators of one series, and the most words of a filter or a list of labels.
 const MOST_AGGREGATORS: usize = 16;
@@ -152,7 +152,7 @@ impl Request {
                 () if of_span("BUCKETTIMESTAMP") && !lists.is_empty() => stamp = read_stamp(words.next())?,
                 () if of_span("EMPTY") && !lists.is_empty() => shows_empty = true,
                 () if of_span("BUCKETTIMESTAMP") || of_span("EMPTY") => {
-                    return refuse("BUCKETTIMESTAMP and EMPTY have to follow AGGREGATION")
+                    return refuse("BUCKETTIMESTAMP and EMPTY have to follow AGGREGATION");
                 }
                 () if of_filter("WITHLABELS") || of_filter("SELECTED_LABELS") => {
                     request.read_shown(word, &mut words)?

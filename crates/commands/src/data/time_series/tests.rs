@@ -1,6 +1,6 @@
 //! The replies follow Redis's documentation and the tests of its clients.
 
-use crate::testing::{check, TestNode};
+use crate::testing::{TestNode, check};
 
 #[test]
 fn duplicates_follow_their_policy_and_old_samples_are_refused() {
@@ -168,9 +168,11 @@ fn the_log_has_what_the_clock_and_the_configuration_have_decided() {
     node.check("DEL k", ":1");
     let again = "TS.CREATERULE k k_SUM_1000 AGGREGATION sum 1000 0 ; TS.ADD k 1 1";
     node.check_log("TS.ADD k 1 1", &format!("TS.CREATE k RETENTION 0 {options} ; {again}"));
-    assert!(config::series::AGGREGATORS
-        .iter()
-        .all(|name| timeseries::Aggregator::named(name.as_bytes()).is_some()));
+    assert!(
+        config::series::AGGREGATORS
+            .iter()
+            .all(|name| timeseries::Aggregator::named(name.as_bytes()).is_some())
+    );
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! The commands that read a vector set without a search.
 
 use super::similar::write_similar;
-use super::{as_set, is, set_of, write_double, write_optional, Outcome, COUNT_MAX};
+use super::{COUNT_MAX, Outcome, as_set, is, set_of, write_double, write_optional};
 use crate::error::{CommandError, VectorError};
-use crate::framework::limits::longest_reply;
 use crate::framework::Exec;
+use crate::framework::limits::longest_reply;
 use datatypes::extension::ExtensionRef;
-use resp::{parse_integer, Args, Reply};
+use resp::{Args, Reply, parse_integer};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use vectors::set::{Item, VectorSet};

@@ -1,7 +1,7 @@
 //! VSIM.
 
+use super::{COUNT_MAX, EF_RANGE, Outcome};
 use super::{check_finite, is, number_in, parse_vector, set_of, write_double, write_optional};
-use super::{Outcome, COUNT_MAX, EF_RANGE};
 use crate::error::{CommandError, VectorError};
 use crate::framework::Exec;
 use datatypes::sorted_set::parse_score;

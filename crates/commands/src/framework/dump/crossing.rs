@@ -15,7 +15,7 @@ use crate::framework::rights::for_each_key_with_flags;
 use crate::framework::table::{Command, KeyFlags};
 use keyspace::{Keyspace, ValueRef};
 use rdb::dump::COMMON_VERSION;
-use resp::{parse_integer, Args};
+use resp::{Args, parse_integer};
 use slot::SlotSet;
 
 /// Returns whether a command has keys of several slots, and one of them among `moving`.

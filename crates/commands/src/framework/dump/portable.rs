@@ -14,7 +14,7 @@
 //! [`ANY_HASH`] and [`PER_FIELD`] allow, the payload is logged as it came.
 
 use datatypes::hash::HashRef;
-use rdb::dump::{version, COMMON_VERSION};
+use rdb::dump::{COMMON_VERSION, version};
 use rdb::file::ARRAYS;
 use rdb::{Dump, Value};
 use resp::{format_integer, write_command};

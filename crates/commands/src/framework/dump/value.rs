@@ -2,7 +2,7 @@
 
 use crate::framework::TypeLimits;
 use config::{Config, MaxmemoryPolicy};
-use keyspace::{AccessClock, CompressionSettings, Form, Keyspace, OwnedValue, INLINE_MAX};
+use keyspace::{AccessClock, CompressionSettings, Form, INLINE_MAX, Keyspace, OwnedValue};
 use rdb::file::Usage;
 use rdb::{Limits, Value, ValueRef};
 use std::sync::Arc;

@@ -127,11 +127,7 @@ impl Balance {
     /// Returns how many more bytes large replies may take. The number is negative if they have too many.
     #[inline]
     pub fn room_for_replies(&self) -> i64 {
-        if self.is_overdue {
-            self.room_for_smaller()
-        } else {
-            self.room_within(self.share())
-        }
+        if self.is_overdue { self.room_for_smaller() } else { self.room_within(self.share()) }
     }
 
     /// Returns the same for the replies that are far smaller.

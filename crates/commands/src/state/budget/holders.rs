@@ -3,7 +3,7 @@
 //! The holders of all cores are ranked under one lock. Only large ones take it: those above [`ALWAYS_RANKED`], and while the budget is
 //! tight those above [`LITTLE`].
 
-use super::{Budget, Use, LITTLE, SMALL};
+use super::{Budget, LITTLE, SMALL, Use};
 use crate::state::subscribers::Seat;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::Relaxed;

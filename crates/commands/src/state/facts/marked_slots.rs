@@ -1,8 +1,8 @@
 //! The slots for which a command is under way that changes keys and publishes. Any core marks them, and all cores look.
 
-use slot::{ones, Slot};
-use std::sync::atomic::{AtomicU32, Ordering};
+use slot::{Slot, ones};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Slots share so many counters. A slot that only seems marked costs a command one wait.
 const COUNTERS: usize = 1024;

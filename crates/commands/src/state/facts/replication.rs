@@ -1,8 +1,8 @@
 //! Facts of replication: this node's primary, its replicas, and the state of the links to them.
 
 use super::PersistenceFacts;
-use replication::sync::{Delay, Periods};
 use replication::ReplicationId;
+use replication::sync::{Delay, Periods};
 use std::sync::Arc;
 
 /// The facts of replication and persistence that the cores know. Only the control plane changes them, and sends each

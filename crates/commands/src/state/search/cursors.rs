@@ -2,8 +2,8 @@
 //!
 //! A cursor knows keys, and neither slices nor nodes. Each read asks for these keys wherever they are at that time.
 
-use super::query::Reading;
 use super::Definitions;
+use super::query::Reading;
 use crate::error::CommandError;
 use crate::state::budget::Budget;
 use acl::UserId;

@@ -3,7 +3,7 @@
 //! Other queries and cursors may have used up the share. A small query then counts as a reply, for which there is an overdraft.
 
 use crate::error::CommandError;
-use crate::state::budget::{Budget, Claim, Use, SMALL};
+use crate::state::budget::{Budget, Claim, SMALL, Use};
 use std::sync::Arc;
 
 /// A query of up to so many bytes may use the overdraft.

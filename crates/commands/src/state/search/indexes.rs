@@ -27,7 +27,7 @@ use keyspace::{Beside, Change, Entry, Keyspace, ValueRef};
 use local::Local;
 use room::Purpose;
 use search::{Content, Documents, Index};
-use slot::{home_of, ones, Slot, SlotSet};
+use slot::{Slot, SlotSet, home_of, ones};
 use status::Report;
 use std::collections::BTreeMap;
 use std::sync::Arc;

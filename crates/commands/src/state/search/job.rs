@@ -12,7 +12,7 @@ use crate::state::budget::Budget;
 use cluster::RoutingMap;
 use keyspace::Keyspace;
 use search::{Corpus, Run, Statistics};
-use slot::{ones, SlotSet};
+use slot::{SlotSet, ones};
 use std::sync::Arc;
 
 /// What the deletion of a key costs, in units of [`search::STEP`].

@@ -16,7 +16,7 @@
 
 use super::held::Held;
 use super::query::{Ask, Task, Told};
-use super::scope::{Gaps, Scope, MOST_SEEN};
+use super::scope::{Gaps, MOST_SEEN, Scope};
 use super::series::Finds;
 use crate::error::CommandError;
 use cluster::NodeId;

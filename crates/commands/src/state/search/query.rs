@@ -18,14 +18,14 @@ use super::held::Held;
 use super::job::{Job, Step};
 use super::scope::{Gaps, Scope};
 use super::waves::{After, Owners, Waves};
-use super::{part, series, Defined, Definitions};
+use super::{Defined, Definitions, part, series};
 use crate::error::CommandError;
 use crate::state::budget::Budget;
 use cluster::{NodeId, RoutingMap};
 use resp::{Args, Response};
 use search::{Answer, Figures, Need, Part, Request, Round, Statistics};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// In the place of an index's id, for the queries on time series.
 const NO_INDEX: u64 = u64::MAX;
@@ -243,11 +243,7 @@ impl Query {
 
     /// Returns what the query begins with. A cursor may have the rows that are asked for.
     pub fn first(&self) -> Next {
-        if self.cursor.is_some() {
-            Next::Step
-        } else {
-            Next::Wave
-        }
+        if self.cursor.is_some() { Next::Step } else { Next::Wave }
     }
 
     /// Has all shards answer it, if the node is in a cluster.

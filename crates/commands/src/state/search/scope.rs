@@ -6,11 +6,11 @@
 //!    is asked afterwards, for all others. So a key that moves in between is shown once.
 
 use crate::error::CommandError;
-use crate::state::facts::CoreFacts;
 use crate::state::Session;
+use crate::state::facts::CoreFacts;
 use cluster::{ClusterState, NodeId, RoutingMap};
 use config::Config;
-use slot::{home_of, Slot, SlotSet};
+use slot::{Slot, SlotSet, home_of};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -18,7 +18,7 @@ mod walk;
 
 pub(crate) use answer::Answer;
 pub use finds::Finds;
-pub(crate) use rows::{write_labels, RowWriter, Rows};
+pub(crate) use rows::{RowWriter, Rows, write_labels};
 pub(super) use walk::Walk;
 
 use super::Held;
@@ -31,8 +31,8 @@ use finds::Found;
 use groups::{Groups, Reduction};
 use keyspace::{Entry, ValueRef};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use timeseries::{Filter, Range, Reducer, Sample, Series};
 
 /// The most bytes of the reply to a read of series or arrays, and of what a query holds for it.

@@ -11,9 +11,9 @@
 //! 3. Figures and statistics are those of a node's whole index. So only the last answer of each node counts for them.
 
 use super::query::Told;
-use super::scope::{Gaps, Scope, MOST_SEEN};
+use super::scope::{Gaps, MOST_SEEN, Scope};
 use crate::error::CommandError;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use cluster::{NodeId, RoutingMap};
 use slot::{Slot, SlotRange, SlotSet};
 use std::collections::{BTreeMap, BTreeSet};

@@ -59,7 +59,10 @@ fn nodes_are_redis_own_bytes() {
     add(&mut stream, (7, 0), &[("c", "")]);
     assert_eq!(stream.delete([StreamId::new(5, 2), StreamId::new(5, 3)]), 1);
     let hex: String = stream.nodes().next().unwrap().1.iter().map(|byte| format!("{byte:02x}")).collect();
-    assert_eq!(hex, "420000001900020101010201816102816202000102010001000101018374776f040501030100010101ded402817802050100010201dfff02010181630280010601ff");
+    assert_eq!(
+        hex,
+        "420000001900020101010201816102816202000102010001000101018374776f040501030100010101ded402817802050100010201dfff02010181630280010601ff"
+    );
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The check of a heap's invariants.
 
-use super::{bin_of, head_of, next_block, Block, Heap};
+use super::{Block, Heap, bin_of, head_of, next_block};
 use crate::chunk::CHUNK;
 use std::collections::BTreeSet;
 use std::ptr::null_mut;

@@ -1,6 +1,6 @@
 //! The check of a slab's invariants.
 
-use super::{page_base, page_of, Page, Slab, CLASSES, EVACUATING, HEADS, LISTED, PAGE, PAGES};
+use super::{CLASSES, EVACUATING, HEADS, LISTED, PAGE, PAGES, Page, Slab, page_base, page_of};
 use std::collections::BTreeSet;
 use std::ptr::null_mut;
 

@@ -47,9 +47,9 @@ impl Alarm {
 #[allow(unsafe_code)]
 mod tests {
     use super::*;
-    use crate::control::{spawn_executor, Ctx};
+    use crate::control::{Ctx, spawn_executor};
     use glommio::{Latency, Shares};
-    use std::sync::mpsc::{sync_channel, TrySendError};
+    use std::sync::mpsc::{TrySendError, sync_channel};
 
     /// The executor's time of preemption, in place of 100 ms.
     const PREEMPTION: Duration = Duration::from_millis(1);

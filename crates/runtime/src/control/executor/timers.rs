@@ -4,7 +4,7 @@
 //! since the executor's start: on a node that has run for weeks, the bus would stand still for longer than the node timeout.
 //! One timer can reach that number, because glommio registers it again each time that it is polled.
 
-use futures_lite::{future, FutureExt};
+use futures_lite::{FutureExt, future};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -44,14 +44,16 @@ impl Timers {
     /// Ends the sleeps that are due, and never returns. This has one timer of `new_timer` at a time, and polls it once.
     pub(super) async fn drive<T: Future + Unpin>(&self, new_timer: impl Fn(Duration) -> T) {
         let mut timer = None;
-        future::poll_fn(|cx| loop {
-            let now = Instant::now();
-            let due = self.wake_until(now);
-            self.driver_due.set(due);
-            timer = due.map(|due| new_timer(due - now));
-            if timer.as_mut().is_none_or(|timer| timer.poll(cx).is_pending()) {
-                self.driver.set(Some(cx.waker().clone()));
-                return Poll::Pending;
+        future::poll_fn(|cx| {
+            loop {
+                let now = Instant::now();
+                let due = self.wake_until(now);
+                self.driver_due.set(due);
+                timer = due.map(|due| new_timer(due - now));
+                if timer.as_mut().is_none_or(|timer| timer.poll(cx).is_pending()) {
+                    self.driver.set(Some(cx.waker().clone()));
+                    return Poll::Pending;
+                }
             }
         })
         .await

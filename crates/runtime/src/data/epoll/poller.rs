@@ -6,11 +6,11 @@
 //!
 //! The bell and the timer are watched edge-triggered, so that nobody has to read their counters.
 
-use crate::data::bell::Bell;
 use crate::data::ConnId;
+use crate::data::bell::Bell;
 use crate::timerfd;
-use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
 use rustix::event::Timespec;
+use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
 use rustix::io::Errno;
 use std::io;
 use std::mem::MaybeUninit;

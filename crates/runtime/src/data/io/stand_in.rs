@@ -7,7 +7,7 @@
 //! 2. No entry is made for a connection. What the application asks for is noted in [`Orders`], and the ring catches up at the end.
 //! 3. These wait for the ring: hand-overs of connections that it knows, and direct receives and sends that it had begun.
 
-use super::event_loop::{complete_direct, Loop};
+use super::event_loop::{Loop, complete_direct};
 use super::*;
 use crate::clock;
 use crate::data::epoll::poller::{Interest, Poller, Token};

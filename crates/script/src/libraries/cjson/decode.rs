@@ -11,7 +11,7 @@
 use super::super::stack::{Buffer, Failure, Outcome, Stack};
 use super::super::until_zero;
 use super::number::{self, Start};
-use super::{run_length, Settings, State, ARRAY_MARK};
+use super::{ARRAY_MARK, Settings, State, run_length};
 
 /// What `decode` needs while it runs.
 #[derive(Debug, Default)]
@@ -264,11 +264,7 @@ impl<'text> Reader<'text> {
                 return token;
             }
         }
-        if any_number && is_invalid_number(rest) {
-            self.number(stack)
-        } else {
-            Token::Error("invalid token")
-        }
+        if any_number && is_invalid_number(rest) { self.number(stack) } else { Token::Error("invalid token") }
     }
 
     fn number(&mut self, stack: &mut Stack<'_>) -> Token<'text> {

@@ -6,7 +6,7 @@
 
 use super::super::cast::to_i32;
 use super::super::stack::{Buffer, Failure, Outcome, Stack, Value};
-use super::{number, run_length, Settings, State, ARRAY_MARK};
+use super::{ARRAY_MARK, Settings, State, number, run_length};
 use crate::bounded::Bounded;
 
 /// No number takes more bytes.

@@ -103,10 +103,10 @@ pub(super) fn read(text: &[u8]) -> Start {
         let number = unsigned[..whole].iter().fold(0, |sum, digit| sum * 10 + u64::from(digit - b'0')) as f64;
         return Start::Decimal(if text[0] == b'-' { -number } else { number }, sign + whole);
     }
-    if whole == 0 || matches!(next, b'x' | b'X') {
-        if let Some(length) = unusual(unsigned) {
-            return Start::Unusual(sign + length);
-        }
+    if (whole == 0 || matches!(next, b'x' | b'X'))
+        && let Some(length) = unusual(unsigned)
+    {
+        return Start::Unusual(sign + length);
     }
     let mut length = whole;
     let mut count = whole;

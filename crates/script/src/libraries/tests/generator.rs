@@ -13,11 +13,7 @@ pub(super) fn lua_value(random: &mut Random, depth: usize) -> String {
         3 => random.below(300).to_string(),
         4 => {
             let number = number(random);
-            if number.is_finite() {
-                format!("{number:e}")
-            } else {
-                "false".into()
-            }
+            if number.is_finite() { format!("{number:e}") } else { "false".into() }
         }
         5 | 6 => {
             let elements: Vec<String> = (0..random.below(9)).map(|_| lua_value(random, depth - 1)).collect();

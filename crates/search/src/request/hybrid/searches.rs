@@ -3,10 +3,10 @@
 //! Other nodes get these commands in FT._PART, so a shard needs to know nothing of FT.HYBRID. Names are escaped, numbers are written
 //! anew, and a filter has to be a query by itself. So no argument can change the query around it.
 
-use super::{parse_not_negative, parse_positive, Search};
-use crate::arguments::{keyword, Arguments};
-use crate::definition::{parse_epsilon, Definition, Kind};
-use crate::error::{shown, Error, Result};
+use super::{Search, parse_not_negative, parse_positive};
+use crate::arguments::{Arguments, keyword};
+use crate::definition::{Definition, Kind, parse_epsilon};
+use crate::error::{Error, Result, shown};
 use crate::limits::QUERY_BYTES;
 use crate::query;
 use crate::request::columns::bare;

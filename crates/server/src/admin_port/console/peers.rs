@@ -6,7 +6,7 @@
 //! 3. Time, the size of replies and the number of connections have bounds. A refused password is not tried again at once.
 
 use super::rights::Identity;
-use super::{drop_unused, Used};
+use super::{Used, drop_unused};
 use crate::admin_port::turns::Turns;
 use crate::admin_port::{Client, Node};
 use crate::control::dial::Exchange;
@@ -112,13 +112,13 @@ impl Peers {
     async fn send(&self, target: Target, commands: &[Call]) -> Answer {
         let _turn = self.turns.take().await;
         // The node may have closed a kept connection. Then a new one is tried.
-        if let Some(mut stream) = self.take(&target)? {
-            if let Ok(verdict) = self.log_in(&target, &mut stream).await {
-                verdict?;
-                if let Ok(replies) = self.run(&mut stream, commands).await {
-                    self.keep(target, Ok(stream));
-                    return Ok(replies);
-                }
+        if let Some(mut stream) = self.take(&target)?
+            && let Ok(verdict) = self.log_in(&target, &mut stream).await
+        {
+            verdict?;
+            if let Ok(replies) = self.run(&mut stream, commands).await {
+                self.keep(target, Ok(stream));
+                return Ok(replies);
             }
         }
         if target.identity.password.is_none() && target.identity.user != b"default" {

@@ -2,7 +2,7 @@
 
 use super::peers::ask_here;
 use crate::admin_port::{Client, Node};
-use console::history::{Sampler, READING, STEPS, STEP_MS};
+use console::history::{READING, STEP_MS, STEPS, Sampler};
 use console::timeline::Timeline;
 use console::{call, nodes};
 use runtime::clock;

@@ -3,7 +3,7 @@
 //! The requests of a login take turns, so that several open pages cost no more questions than one. Costly figures are asked
 //! for only when a page wants them, and last longer. In a large cluster all figures last longer.
 
-use super::peers::{ask_here, Peers};
+use super::peers::{Peers, ask_here};
 use super::rights::{Identity, KeyRights};
 use crate::admin_port::turns::Turns;
 use crate::admin_port::{Client, Node};
@@ -18,7 +18,7 @@ use console::rates::RateMeter;
 use console::service::Service;
 use console::slots::{self, SlotMeter};
 use console::timeline::{Event, Timeline};
-use console::{call, nodes, Answer, Call, Command};
+use console::{Answer, Call, Command, call, nodes};
 use futures_lite::future::zip;
 use runtime::clock;
 use serde::Serialize;

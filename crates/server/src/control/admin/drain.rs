@@ -4,7 +4,7 @@ use crate::control::bus::MESSAGES_MS;
 use crate::messages::ToBus;
 use runtime::clock::mono_us;
 use runtime::control::Ctx;
-use runtime::mailbox::{mailbox, Notify, Sender};
+use runtime::mailbox::{Notify, Sender, mailbox};
 use std::time::Duration;
 
 /// How long the bus has for an answer. Signals and SHUTDOWN ABORT wait meanwhile.

@@ -8,8 +8,8 @@
 mod flushes;
 mod sharing;
 
-use super::ledger_driver::LedgerDriver;
 use super::Admin;
+use super::ledger_driver::LedgerDriver;
 use crate::messages::{Inbound, Membership, ToHub};
 use cluster::NodeId;
 use config::Config;

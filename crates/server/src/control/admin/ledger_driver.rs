@@ -11,7 +11,7 @@ use cluster::NodeId;
 use commands::reason;
 use config::Config;
 use ledger::{Book, Damaged, Ledger, Message};
-use runtime::control::{read_file, replace_secret_file, unless_missing, Ctx};
+use runtime::control::{Ctx, read_file, replace_secret_file, unless_missing};
 use runtime::mailbox::Sender;
 use std::collections::BTreeSet;
 use std::io;

@@ -4,14 +4,14 @@
 use super::Admin;
 use crate::control::storage::places::beside_nodes_conf;
 use crate::messages::{Membership, ToAdmin, ToBus};
-use acl::lockdown::{Lockdown, Origin, Reaction, Verdict, ASK_AGAIN};
+use acl::lockdown::{ASK_AGAIN, Lockdown, Origin, Reaction, Verdict};
 use cluster::NodeId;
 use commands::exec::ControlAction;
 use commands::facts::NodeFacts;
-use commands::{acl_catalog, CommandError, Table};
+use commands::{CommandError, Table, acl_catalog};
 use config::Config;
 use node::ControlRequest;
-use runtime::control::{read_file, remove_file, replace_secret_file, unless_missing, Ctx};
+use runtime::control::{Ctx, read_file, remove_file, replace_secret_file, unless_missing};
 use runtime::mailbox::Sender;
 use std::path::PathBuf;
 

@@ -4,7 +4,7 @@ use crate::control::storage::places::beside_nodes_conf;
 use commands::reason;
 use config::Config;
 use ledger::Record;
-use runtime::control::{read_file, replace_secret_file, unless_missing, Ctx};
+use runtime::control::{Ctx, read_file, replace_secret_file, unless_missing};
 use std::path::PathBuf;
 
 /// Does the I/O of one record.

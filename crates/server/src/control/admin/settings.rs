@@ -15,11 +15,11 @@
 mod libraries;
 mod own;
 
-use super::ledger_driver::LedgerDriver;
 use super::Admin;
+use super::ledger_driver::LedgerDriver;
 use crate::messages::{Inbound, Membership, ToHub};
 use cluster::NodeId;
-use commands::{reason, CommandError};
+use commands::{CommandError, reason};
 use config::{Config, Id, SetContext};
 use ledger::{Book, Entry, Exchange, Ledger};
 use libraries::Libraries;
@@ -64,7 +64,9 @@ fn note_override(config: &Config, id: Id, entry: &Entry, source: &str) {
     let own = config.text_to_set(id);
     if own != value_of(entry) {
         let (name, own, shared) = (id.name(), own.escape_ascii(), value_of(entry).escape_ascii());
-        tracing::warn!("'{name}' is '{own}' on this node, as the {source} says. The cluster has '{shared}': CONFIG SET changes all nodes");
+        tracing::warn!(
+            "'{name}' is '{own}' on this node, as the {source} says. The cluster has '{shared}': CONFIG SET changes all nodes"
+        );
     }
 }
 

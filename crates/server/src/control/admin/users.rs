@@ -8,19 +8,19 @@
 //!
 //! Not here: what is sent when, which change wins, and what an edit does (`acl::sharing`); what ACL LOAD keeps (`acl::Filed`).
 
+use super::Admin;
 use super::files_read::FilesRead;
 use super::ledger_driver::LedgerDriver;
 use super::record_file::RecordFile;
-use super::Admin;
 use crate::control::storage::places::path;
 use crate::messages::Membership;
 use acl::sharing::{self, Book, Change, Conflict, Edits, Sharing};
 use acl::{Filed, Users};
 use cluster::NodeId;
-use commands::{acl_catalog, reason, CommandError};
+use commands::{CommandError, acl_catalog, reason};
 use config::Config;
 use runtime::clock::unix_ms;
-use runtime::control::{changed_ms, read_file, replace_secret_file, Ctx};
+use runtime::control::{Ctx, changed_ms, read_file, replace_secret_file};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -183,7 +183,9 @@ impl SharedUsers {
         let is_edited = self.edits.lay_over(entry, config.users_mut()).map_err(|it| self.advice(name, it))?;
         if is_edited {
             let name = name.escape_ascii();
-            tracing::warn!("The shared user '{name}' was edited in the configuration. The edit holds, and goes to all nodes");
+            tracing::warn!(
+                "The shared user '{name}' was edited in the configuration. The edit holds, and goes to all nodes"
+            );
         }
         Ok(is_edited)
     }
@@ -268,7 +270,9 @@ impl Admin {
 
     fn note_acl_file(&mut self, filed: Filed) {
         if contradicts(&self.config, &filed, self.shared_users.as_ref()) {
-            tracing::warn!("{TWO_PASSWORDS}. The node may not start with both: remove 'requirepass', as CONFIG REWRITE does");
+            tracing::warn!(
+                "{TWO_PASSWORDS}. The node may not start with both: remove 'requirepass', as CONFIG REWRITE does"
+            );
         }
         if let Some(shared) = &mut self.shared_users {
             shared.edits.note_channels(self.config.acl_context(acl_catalog()).all_channels);

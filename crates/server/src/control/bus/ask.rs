@@ -11,7 +11,7 @@
 use super::Driver;
 use crate::control::dial::{Dialer, Exchange};
 use crate::messages::ToBus;
-use peer_client::{login_of_node, Client, Patience, Polled, Purpose};
+use peer_client::{Client, Patience, Polled, Purpose, login_of_node};
 use resp::{Login, Response};
 use runtime::control::Ctx;
 use runtime::mailbox::Sender;

@@ -20,11 +20,7 @@ impl Clock {
 
     /// Translates a time of the wall clock. 0 stands for no time, and stays.
     pub fn of_wall(&self, wall_ms: u64) -> u64 {
-        if wall_ms == 0 {
-            0
-        } else {
-            wall_ms + self.ahead_ms
-        }
+        if wall_ms == 0 { 0 } else { wall_ms + self.ahead_ms }
     }
 
     fn advance(&mut self, wall_ms: u64) -> u64 {

@@ -3,8 +3,8 @@
 use super::Driver;
 use crate::messages::{FromImport, Inbound, ToHub};
 use cluster::RoutingMap;
-use commands::exec::ImportOrder;
 use commands::CommandError;
+use commands::exec::ImportOrder;
 use migration::{Job, Operation};
 use node::{ConnId, FromControl};
 use resp::Reply;
@@ -49,7 +49,7 @@ impl Driver {
                 return self.cx.spawn_kept(async move {
                     drop(hub.push(ToHub::CancelImports(name)).await);
                     drop(core.push(Inbound::Node(FromControl::Reply(conn, reply))).await);
-                })
+                });
             }
         };
         let (asker, myself) = (self.asker(ip, port), self.cluster.my_id().to_string());

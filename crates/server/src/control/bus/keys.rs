@@ -1,7 +1,7 @@
 //! Asks the cores which slots have keys, for decisions of the state machine. Writes are not held meanwhile.
 
-use super::holds::Question;
 use super::Driver;
+use super::holds::Question;
 use commands::exec::ToCount;
 use node::ToCluster;
 use slot::SlotSet;

@@ -5,17 +5,17 @@
 //! Every link that the state machine knows has the protection that the configuration demands. A new link is checked before
 //! the machine hears of it, and the others when the configuration changes.
 
+use super::Driver;
 use super::opener::{Opened, Opener};
 use super::pacing::Outflow;
-use super::protection::{lacking, Demands, Protection};
+use super::protection::{Demands, Protection, lacking};
 use super::socket::Socket;
-use super::Driver;
 use crate::messages::{LinkEvent, ToBus};
 use cluster::{LinkEnd, LinkId};
 use config::Config;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use runtime::control::Task;
-use runtime::mailbox::{mailbox, Notify, Receiver, Sender};
+use runtime::mailbox::{Notify, Receiver, Sender, mailbox};
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;

@@ -10,8 +10,8 @@
 //! The bus never waits for a core, since heartbeats must go on. What a core has no room for is kept here, up to a limit.
 
 use crate::messages::Inbound;
-use commands::subscribers::{Audience, Push};
 use commands::Published;
+use commands::subscribers::{Audience, Push};
 use node::FromControl;
 use runtime::mailbox::{Refused, Sender};
 use std::collections::VecDeque;

@@ -11,13 +11,13 @@
 
 use super::handshakes::Handshakes;
 use super::protection::{Demands, Protection};
-use crate::control::stream::{tls_for_bus, tls_to, Stream};
+use crate::control::stream::{Stream, tls_for_bus, tls_to};
 use crate::encryption::Tls;
 use crate::messages::{LinkEvent, ToBus};
 use cluster::LinkId;
 use futures_lite::future::or;
-use runtime::control::{resolve, Ctx, TcpListener, TcpStream};
-use runtime::mailbox::{mailbox, Notify, Sender};
+use runtime::control::{Ctx, TcpListener, TcpStream, resolve};
+use runtime::mailbox::{Notify, Sender, mailbox};
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};

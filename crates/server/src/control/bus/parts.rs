@@ -19,7 +19,7 @@ use cluster::NodeId;
 use config::Config;
 use futures_lite::future::or;
 use node::{FromControl, PartReply, PartRequest};
-use peer_client::{login_of_node, Client, Patience, Purpose};
+use peer_client::{Client, Patience, Purpose, login_of_node};
 use resp::{Login, Response};
 use runtime::clock::mono_us;
 use runtime::control::Ctx;
@@ -157,10 +157,10 @@ impl Errand {
         let _place = links.place_for(index).await;
         let idle =
             links.idle.borrow_mut().pop().filter(|(it, _)| it.is_encrypted() == self.dialer.tls.is_some());
-        if let Some((stream, _)) = idle {
-            if let Ok(reply) = self.call(stream, command).await {
-                return Ok(reply);
-            }
+        if let Some((stream, _)) = idle
+            && let Ok(reply) = self.call(stream, command).await
+        {
+            return Ok(reply);
         }
         let mut stream = self.dialer.connect_to_ip(ip, *port, TIMEOUT).await?;
         if let Some(login) = &self.login {

@@ -6,14 +6,14 @@
 //! 2. A check is repeated until it succeeds. One failure does not count, because the primary may be about to change.
 //! 3. A primary without a plain port leaves this node ready. Otherwise a rolling restart that adds the port would stop at its first node.
 
-use crate::control::dial::{address_of, Dialer, Exchange};
+use crate::control::dial::{Dialer, Exchange, address_of};
 use crate::encryption::Tls;
 use cluster::PlainRoute;
-use commands::health::Health;
 use commands::CommandError;
+use commands::health::Health;
 use config::Config;
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
-use peer_client::{login_of_node, Client, Patience, Purpose};
+use peer_client::{Client, Patience, Purpose, login_of_node};
 use runtime::control::{Ctx, Task};
 use std::io;
 use std::sync::Arc;

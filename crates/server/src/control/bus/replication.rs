@@ -1,7 +1,7 @@
 //! Carries out what the cluster asks of replication: the hub follows and leads, and the cores hold writes.
 
-use super::holds::Question;
 use super::Driver;
+use super::holds::Question;
 use crate::messages::{ForCluster, ToAdmin, ToHub};
 use node::ToCluster;
 

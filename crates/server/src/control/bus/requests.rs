@@ -14,8 +14,8 @@
 //! 3. A reply that only shows the cluster waits for nothing here. It follows the routing that it shows to the client's core, which
 //!    holds it until all cores have applied that (`reports.rs` in `node`).
 
-use super::holds::Question;
 use super::Driver;
+use super::holds::Question;
 use crate::messages::{ForExports, Inbound};
 use commands::exec::{ExportOrder, ToCount};
 use commands::{ClusterExec, CommandError, Run, Table};

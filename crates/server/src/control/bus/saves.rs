@@ -17,11 +17,11 @@
 
 use super::Driver;
 use crate::messages::ToBus;
-use commands::health::FileSigns;
 use commands::CommandError;
+use commands::health::FileSigns;
 use runtime::control::{
-    is_forbidden, read_file, remove_file, replace_reserved_file, sync_name, unless_missing, DataFile,
-    Durability, SYNCED,
+    DataFile, Durability, SYNCED, is_forbidden, read_file, remove_file, replace_reserved_file, sync_name,
+    unless_missing,
 };
 use std::io;
 use std::path::{Path, PathBuf};
@@ -122,11 +122,9 @@ pub(super) fn read_nodes_conf(file: &Path) -> io::Result<Vec<u8>> {
     let mut name = file.as_os_str().to_owned();
     name.push(SYNCED);
     let copy = PathBuf::from(name);
-    if !is_whole {
-        if let Some(synced) = unless_missing(read_file(&copy))? {
-            tracing::warn!("{} is torn, and the last one that was synced is used", file.display());
-            return sync_name(file).map(|()| synced);
-        }
+    if !is_whole && let Some(synced) = unless_missing(read_file(&copy))? {
+        tracing::warn!("{} is torn, and the last one that was synced is used", file.display());
+        return sync_name(file).map(|()| synced);
     }
     let mut opened = DataFile::open(file)?;
     opened.write_again(0)?;

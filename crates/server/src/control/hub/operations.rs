@@ -1,15 +1,15 @@
 //! Operations: changes that take several steps on all cores. They run one after the other.
 
-use super::outbox::{Answer, Client};
 use super::Hub;
+use super::outbox::{Answer, Client};
 use crate::control::export::FLUSHED;
 use crate::control::replication::{Attach, Handover};
 use crate::control::storage::Stored;
 use crate::messages::ToBus;
-use commands::debug::Loads;
 use commands::CommandError;
+use commands::debug::Loads;
 use runtime::control::Ctx;
-use runtime::mailbox::{mailbox, Notify, Receiver, Refused, Sender};
+use runtime::mailbox::{Notify, Receiver, Refused, Sender, mailbox};
 use std::cell::Cell;
 use std::rc::Rc;
 

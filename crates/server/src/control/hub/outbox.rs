@@ -2,7 +2,7 @@
 
 use super::signal::Signal;
 use crate::core::Sleepers;
-use crate::messages::{leave_figures, Inbound};
+use crate::messages::{Inbound, leave_figures};
 use commands::CommandError;
 use node::{ConnId, Errand, FromControl};
 use resp::Reply;

@@ -1,8 +1,8 @@
 //! Runs the commands that the hub answers, such as WAIT, PSYNC, REPLICAOF and BGSAVE, and hands each to its part.
 
+use super::Hub;
 use super::operations::Operation;
 use super::outbox::Answer;
-use super::Hub;
 use commands::{CommandError, ReplicationAction, ReplicationExec, Run, Table};
 use node::{ControlRequest, FromControl};
 use replication::Wait;
@@ -116,11 +116,11 @@ impl Hub {
             }
             ReplicationAction::Save { waits: true } => return storage.want_save(Some(answer)),
             ReplicationAction::Save { waits: false } => {
-                return storage.handle_bgsave(answer, request.session.in_exec)
+                return storage.handle_bgsave(answer, request.session.in_exec);
             }
             ReplicationAction::CancelSave => storage.cancel_save(),
             ReplicationAction::RewriteJournal => {
-                return storage.handle_bgrewriteaof(answer, request.session.in_exec)
+                return storage.handle_bgrewriteaof(answer, request.session.in_exec);
             }
             ReplicationAction::Failover { to, force, timeout_ms } => {
                 replication.fail_over(to, force, timeout_ms)

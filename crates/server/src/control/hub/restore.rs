@@ -7,13 +7,13 @@
 //! A file that cannot be loaded at the start ends the process: without its data, the node would answer that no key exists,
 //! and the next snapshot would replace the file.
 
+use super::Hub;
 use super::holds::HeldFor;
 use super::outbox::Answer;
-use super::Hub;
 use crate::control::storage::Stored;
 use crate::messages::{ToAdmin, ToBus};
-use commands::debug::Loads;
 use commands::CommandError;
+use commands::debug::Loads;
 use std::rc::Rc;
 
 impl Hub {
@@ -24,9 +24,14 @@ impl Hub {
         match self.storage.restore(stored).await {
             Ok(facts) => self.replication.go_on_with(facts, follows).await,
             Err(error) => {
-                let advice = match ["Permission denied", "Read-only file system"].iter().any(|it| error.contains(it)) {
+                let advice = match ["Permission denied", "Read-only file system"]
+                    .iter()
+                    .any(|it| error.contains(it))
+                {
                     true => "The node's user has to be able to read and write the directory and its files.",
-                    false => "'ringslot check' tells what is good in a file and can repair it. To start without this data, move the file away.",
+                    false => {
+                        "'ringslot check' tells what is good in a file and can repair it. To start without this data, move the file away."
+                    }
                 };
                 let text = format!("Fatal error loading the DB: {error}. Exiting. {advice}");
                 let _ = self.env.admin.push(ToAdmin::Failed(text)).await;

@@ -51,7 +51,7 @@ impl Signal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use runtime::control::{spawn_executor, Ctx};
+    use runtime::control::{Ctx, spawn_executor};
     use std::time::Duration;
 
     #[test]

@@ -1,7 +1,7 @@
 //! Shows the [`Watchdog`] all background jobs, and tells the log and INFO which of them are stalled.
 
-use super::watchdog::{News, Sighting, Watchdog};
 use super::Hub;
+use super::watchdog::{News, Sighting, Watchdog};
 use commands::facts::{LinkState, ReplicationFacts};
 use commands::statistics::JobKind;
 use migration::{Job, State};

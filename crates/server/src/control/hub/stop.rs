@@ -1,7 +1,7 @@
 //! Prepares the stop of the node: the replicas get all writes, the AOF is fsynced, and the last snapshot is written.
 
-use super::holds::HeldFor;
 use super::Hub;
+use super::holds::HeldFor;
 use crate::messages::ToAdmin;
 use config::Shutdown;
 use futures_lite::future::or;
@@ -74,7 +74,9 @@ impl Hub {
             self.snapshots.give_up_full_sync(WHY);
             is_saved = storage.saved().await;
             if !is_saved && !how.force {
-                return Err("Error trying to save the DB, can't exit. SHUTDOWN NOSAVE ends the node without a snapshot.");
+                return Err(
+                    "Error trying to save the DB, can't exit. SHUTDOWN NOSAVE ends the node without a snapshot.",
+                );
             }
         }
         storage.keep_name_for_stop(is_saved).await;

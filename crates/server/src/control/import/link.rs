@@ -9,7 +9,7 @@
 //! The socket is not read while the cores or a replica are behind, and the cores hold the errands while the AOF is. The source
 //! then slows down its snapshot.
 
-use super::{Imports, Open, LINK_LOST};
+use super::{Imports, LINK_LOST, Open};
 use crate::control::stream::{ReadHalf, WriteHalf};
 use crate::messages::FromImport;
 use apply::applier::{Applier, Rules, Step};
@@ -17,8 +17,8 @@ use cluster::ImportError;
 use commands::CommandError;
 use config::{AppendFsync, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
-use migration::import::{Import, Output};
 use migration::FAREWELL;
+use migration::import::{Import, Output};
 use node::{FromControl, Ran};
 use runtime::clock::{mono_us, unix_ms};
 use runtime::control::Task;
@@ -182,7 +182,7 @@ impl Imports {
                     _securing = Some(self.env.cx.spawn(secure));
                 }
                 Some(Output::Take { epoch, asked_ms }) => {
-                    return Ok(FromImport::Take { epoch, replicas, asked_ms })
+                    return Ok(FromImport::Take { epoch, replicas, asked_ms });
                 }
                 Some(Output::Fail(why)) => return Err(why),
             }

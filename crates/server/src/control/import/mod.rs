@@ -17,13 +17,13 @@
 mod link;
 
 use super::export::FLUSHED;
+use super::hub::Base;
 use super::hub::cores::Cores;
 use super::hub::env::Env;
 use super::hub::operations;
 use super::hub::outbox::{Answer, Client};
-use super::hub::Base;
 use super::log::Log;
-use super::replication::{Replication, REVOKED};
+use super::replication::{REVOKED, Replication};
 use super::storage::Storage;
 use super::stream::Stream;
 use crate::messages::{FromImport, ToBus};
@@ -32,7 +32,7 @@ use cluster::{ImportError, Takeover};
 use commands::facts::LinkClient;
 use commands::{CommandError, Session};
 use config::Id;
-use migration::{Job, Operation, SlotRanges, State, Step, CANCELLED};
+use migration::{CANCELLED, Job, Operation, SlotRanges, State, Step};
 use node::Ran;
 use runtime::clock::unix_ms;
 use slot::SlotSet;

@@ -12,12 +12,12 @@
 //! 3. Nobody has the lock during a write to the file. A write may outlast the loan, and the writer of the AOF takes its result then.
 
 use super::release::Release;
-use crate::control::storage::{write_batch, AofFiles, Written};
+use crate::control::storage::{AofFiles, Written, write_batch};
 use crate::control::stream::Outlet;
 use crate::core::lines::Lines;
 use crate::messages::Inbound;
 use aof::{Appender, Batch, WritePace};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use commands::facts::NodeFacts;
 use replication::log::Sealed;
 use replication::{ReplicationId, Stream};

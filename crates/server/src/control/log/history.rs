@@ -2,7 +2,7 @@
 
 use super::Log;
 use config::Id;
-use replication::{Appended, History, Offsets, ReplicationId, PING};
+use replication::{Appended, History, Offsets, PING, ReplicationId};
 use std::cell::{Ref, RefMut};
 
 /// Returns a new random id for a history.

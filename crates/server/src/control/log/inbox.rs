@@ -4,8 +4,8 @@
 //! 2. The merge is woken when it can go on: when all parts of its next number have come. A full inbox wakes it, too.
 //! 3. A core keeps the batches for which there is no room, and its bell rings when there is some.
 
-use replication::log::Sealed;
 use replication::Awaited;
+use replication::log::Sealed;
 use runtime::data::Bell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};

@@ -35,7 +35,7 @@ use config::AppendFsync;
 use node::Cut;
 use replication::log::Sealed;
 use replication::sync::InSync;
-use replication::{AofProgress, Appended, CommitPoint, Gather, Hold, Merge, Origin, Stream, GATHER_US};
+use replication::{AofProgress, Appended, CommitPoint, GATHER_US, Gather, Hold, Merge, Origin, Stream};
 use runtime::clock::mono_us;
 use std::cell::{Cell, Ref, RefCell};
 use std::future::poll_fn;

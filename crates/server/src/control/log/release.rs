@@ -10,8 +10,8 @@
 
 use crate::core::lines::Lines;
 use crate::messages::Inbound;
-use replication::sync::Confirmed;
 use replication::Commit;
+use replication::sync::Confirmed;
 use runtime::mailbox::Sender;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -107,7 +107,7 @@ impl Promise {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use runtime::mailbox::{mailbox, Notify};
+    use runtime::mailbox::{Notify, mailbox};
 
     fn at(number: u64) -> Commit {
         Commit { number, replies_wait: true, is_given_up: false }

@@ -10,8 +10,8 @@
 
 use super::Log;
 use cluster::Member;
-use replication::sync::{Confirmed, InSync, Timing};
 use replication::PING;
+use replication::sync::{Confirmed, InSync, Timing};
 use runtime::clock::boot_us;
 use std::time::Duration;
 

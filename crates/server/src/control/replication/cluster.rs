@@ -15,7 +15,7 @@ use crate::messages::{ForCluster, ToBus};
 use cluster::{HistoryId, NodeId, Position, SlotState};
 use commands::facts::LinkState;
 use replication::ReplicationId;
-use resp::{parse_integer, Args};
+use resp::{Args, parse_integer};
 use slot::Slot;
 use std::rc::Rc;
 

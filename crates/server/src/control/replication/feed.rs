@@ -23,8 +23,8 @@ use config::Id;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use node::FromControl;
 use node::SNAPSHOT_AHEAD;
-use replication::{Feeder, FullSyncNeeded, Hold, OutputLimit, ReplicaFacts, ReplicaStage, PING};
-use resp::{write_command, Args};
+use replication::{Feeder, FullSyncNeeded, Hold, OutputLimit, PING, ReplicaFacts, ReplicaStage};
+use resp::{Args, write_command};
 use runtime::control::Task;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -148,7 +148,7 @@ impl Replication {
             _ if takes_over => {}
             Admission::Free => {}
             Admission::Refused(lack) => {
-                return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_while_lacking(lack)))
+                return self.env.outbox.answer(answer.with_error(&CommandError::no_sync_while_lacking(lack)));
             }
             Admission::FullSync => attach.known.iter_mut().for_each(|known| *known = (b"?".to_vec(), -1)),
         }

@@ -13,18 +13,18 @@
 //!    ([`Replication::drain_received`]).
 //! 3. While the cores or the AOF are far behind, the link is not read. The stream then waits at the primary, within its limit.
 
-use super::replace::Payload;
 use super::Replication;
-use crate::control::dial::{address_of, Dialer};
+use super::replace::Payload;
+use crate::control::dial::{Dialer, address_of};
 use crate::control::stream::WriteHalf;
 use apply::applier::{Applier, Step};
 use commands::facts::LinkState;
 use config::{Config, Id};
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use node::Ran;
-use peer_client::{login_of_node, Purpose};
-use replication::{acknowledgement, Event, Greeting, Link, LinkError, ReplicationId};
-use runtime::mailbox::{mailbox, Notify, Receiver};
+use peer_client::{Purpose, login_of_node};
+use replication::{Event, Greeting, Link, LinkError, ReplicationId, acknowledgement};
+use runtime::mailbox::{Notify, Receiver, mailbox};
 use std::future::Future;
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! Asks a replica that runs Redis or Valkey what it knows, and stops it. The decisions are those of [`apply::foreign`].
 
 use super::{Attach, Replica, Replication};
-use crate::control::dial::{address_of, Dialer, Exchange};
+use crate::control::dial::{Dialer, Exchange, address_of};
 use apply::foreign::{Abilities, Admission, Lack};
 use config::Config;
-use peer_client::{login_of_node, Client, Patience, Purpose};
+use peer_client::{Client, Patience, Purpose, login_of_node};
 use replication::ReplicaFacts;
 use resp::Response;
 use std::io;

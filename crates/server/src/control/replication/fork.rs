@@ -4,8 +4,8 @@
 //! connection, which works with every kind of primary and leaves the handshake as Redis has it.
 
 use super::Replication;
-use crate::control::dial::{address_of, Dialer, Exchange};
-use peer_client::{login_of_node, Client, Patience, Purpose};
+use crate::control::dial::{Dialer, Exchange, address_of};
+use peer_client::{Client, Patience, Purpose, login_of_node};
 use replication::Offered;
 use resp::Response;
 use std::io;

@@ -15,7 +15,7 @@ use config::Id;
 use node::SnapshotFormat;
 use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use replication::ReplicaStage;
-use runtime::mailbox::{mailbox, Notify, Receiver};
+use runtime::mailbox::{Notify, Receiver, mailbox};
 use std::rc::Rc;
 use std::sync::Arc;
 

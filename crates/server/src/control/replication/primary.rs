@@ -1,7 +1,7 @@
 //! The primary that this node follows: the state of its link and of its stream.
 
-use super::sync_commit::SyncLink;
 use super::Replication;
+use super::sync_commit::SyncLink;
 use crate::control::stream::Stream;
 use apply::applier::Applier;
 use commands::facts::{LinkClient, LinkState, PrimaryFacts};

@@ -12,10 +12,10 @@
 //! 4. Unless the new data is known to have all writes of this node, the old keys are put aside first.
 //! 5. A node that relies on snapshots saves one afterwards. Otherwise a restart before the next save point would find the old keys.
 
+use super::Replication;
 use super::follow::End;
 use super::standing::Standing;
-use super::Replication;
-use crate::control::snapshot::spool::{unnamed_file, BLOCK};
+use crate::control::snapshot::spool::{BLOCK, unnamed_file};
 use crate::control::storage::explain;
 use crate::messages::ToBus;
 use node::KeysHere;

@@ -8,9 +8,9 @@
 //! So a node that was a primary knows exactly where its history ends, and can continue from there as a replica. A node
 //! that becomes a primary has all of its writes in the stream, from the first one.
 
+use super::Replication;
 use super::primary::Primary;
 use super::standing::{OwnHistory, Standing};
-use super::Replication;
 use crate::control::hub::holds::HeldFor;
 use crate::messages::{ToAdmin, ToBus};
 use apply::load::Facts;

@@ -4,7 +4,7 @@ use super::{Downstream, Replication};
 use crate::control::hub::outbox::{Answer, Client};
 use commands::CommandError;
 use node::FromControl;
-use replication::{Wait, Waits, GET_ACK};
+use replication::{GET_ACK, Wait, Waits};
 use resp::{Protocol, Reply};
 use std::rc::Rc;
 use std::time::Duration;

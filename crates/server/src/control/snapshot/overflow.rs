@@ -11,7 +11,7 @@
 //! 3. If the file cannot be written, the parts stay in memory, and the cores bound them.
 
 use super::item::Part;
-use super::spool::{unnamed_file, BLOCK};
+use super::spool::{BLOCK, unnamed_file};
 use crate::control::hub::env::Env;
 use node::SNAPSHOT_AHEAD;
 use runtime::control::DataFile;

@@ -17,12 +17,12 @@ use super::places::beside_nodes_conf;
 use super::watermark::WatermarkFile;
 use super::{Storage, Stored};
 use crate::control::hub::signal::Signal;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use config::AppendFsync;
-use replication::sync::{CopyName, Lasts, Watermark};
 use replication::Position;
+use replication::sync::{CopyName, Lasts, Watermark};
 use runtime::control::{
-    read_file, remove_file, replace_reserved_file, sync_name, unless_missing, Durability,
+    Durability, read_file, remove_file, replace_reserved_file, sync_name, unless_missing,
 };
 use std::cell::RefCell;
 use std::io;
@@ -227,10 +227,10 @@ impl Storage {
     /// Notes in the file that data of this length could not be loaded, so that a repair ends the name.
     pub(super) async fn note_failed_load(&self, length: u64) {
         let name = self.naming.state.borrow().file.clone().flatten();
-        if let Some(name) = name {
-            if let Err(error) = self.write_name(CopyName { failed_length: Some(length), ..name }).await {
-                tracing::error!("Delete {} before you repair the data: {error}", self.name_file().display());
-            }
+        if let Some(name) = name
+            && let Err(error) = self.write_name(CopyName { failed_length: Some(length), ..name }).await
+        {
+            tracing::error!("Delete {} before you repair the data: {error}", self.name_file().display());
         }
     }
 

@@ -14,7 +14,7 @@ use crate::control::snapshot::spool::BLOCK;
 use apply::applier::{Applier, Rules};
 use apply::imports::OpenImports;
 use apply::load::{Facts, Loader};
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use commands::facts::LoadFacts;
 use commands::indexing::Catalog;
 use commands::problems::{HIDDEN, REDACTED};
@@ -23,8 +23,8 @@ use config::Id;
 use futures_lite::future::try_zip;
 use node::LoadError;
 use node::{FromControl, KeysHere, Loaded, MAX_STRING};
-use rdb::dump::{seal, COMMON_VERSION};
-use rdb::file::{write_function, Inspector, LeftOut, Unreadable};
+use rdb::dump::{COMMON_VERSION, seal};
+use rdb::file::{Inspector, LeftOut, Unreadable, write_function};
 use runtime::control::DataFile;
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -313,11 +313,11 @@ impl Loading {
     pub(super) fn load_block(&self, block: &[u8]) -> Result<(), String> {
         let error = self.with_load(|load| {
             if let Some(loader) = &mut load.loader {
-                if !block.is_empty() {
-                    if let Err(error) = loader.handle_bytes(block) {
-                        let error = describe(&error, &self.env.config());
-                        load.error = Some(format!("{error}, at offset {} or before", loader.position()));
-                    }
+                if !block.is_empty()
+                    && let Err(error) = loader.handle_bytes(block)
+                {
+                    let error = describe(&error, &self.env.config());
+                    load.error = Some(format!("{error}, at offset {} or before", loader.position()));
                 }
                 self.send_parts(loader);
             }

@@ -7,7 +7,7 @@
 //! ```
 
 use super::places::{in_directory, path};
-use super::{temporary, Storage};
+use super::{Storage, temporary};
 use crate::control::hub::outbox::Answer;
 use crate::control::snapshot::spool::write_file;
 use crate::control::snapshot::{Item, Purpose};

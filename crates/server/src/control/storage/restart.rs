@@ -4,23 +4,23 @@
 //! 2. With an AOF, no client is let in before its files are there. If the disk has no room for them, clients may read
 //!    until it has.
 
+use super::Storage;
 use super::aof::base::{begin_with_dump, separate_from_dump};
 use super::aof::end::loadable_offset;
-use super::aof::files::{aof_directory, find_manifest, manifest_text, AofFiles};
+use super::aof::files::{AofFiles, aof_directory, find_manifest, manifest_text};
 use super::aof::load::LoadedAof;
 use super::aof::{errno, log_fault};
 use super::places::path;
 use super::rdb::dump_path;
-use super::Storage;
 use crate::control::log::new_id;
 use aof::{Appender, Manifest};
 use apply::load::Facts;
 use commands::debug::{Loads, Reload};
 use config::Config;
 use node::KeysHere;
-use replication::sync::Lasts;
 use replication::ReplicationId;
-use runtime::control::{file_length, is_forbidden, lacks_room, modified_ms, DataFile};
+use replication::sync::Lasts;
+use runtime::control::{DataFile, file_length, is_forbidden, lacks_room, modified_ms};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -48,23 +48,23 @@ impl Stored {
     /// Looks for stored data. Called before the node starts. Returns `None` if the node can begin at once: there is no data
     /// and no AOF to begin. Fails with a text for the operator if files are there and cannot be read.
     pub fn find(config: &Config) -> Result<Option<Stored>, String> {
-        if config.appendonly() {
-            if let Some(manifest) = find_manifest(config).map_err(|error| error.to_string())? {
-                let directory = aof_directory(config);
-                let files = manifest.files().map(|file| directory.join(path(&file.name)));
-                let length = files.map(|file| measure(&file)).sum::<Result<u64, String>>()?;
-                let last = manifest.increments().last().map(|file| directory.join(path(&file.name)));
-                let written_ms = last.as_deref().and_then(modified_ms);
-                let offset =
-                    last.filter(|_| config.cluster_enabled()).map_or(Ok(None), |last| read_end(&last))?;
-                return Ok(Some(Stored {
-                    manifest: Some(manifest),
-                    length,
-                    offset: Some(offset.unwrap_or(0)),
-                    written_ms,
-                    id: None,
-                }));
-            }
+        if config.appendonly()
+            && let Some(manifest) = find_manifest(config).map_err(|error| error.to_string())?
+        {
+            let directory = aof_directory(config);
+            let files = manifest.files().map(|file| directory.join(path(&file.name)));
+            let length = files.map(|file| measure(&file)).sum::<Result<u64, String>>()?;
+            let last = manifest.increments().last().map(|file| directory.join(path(&file.name)));
+            let written_ms = last.as_deref().and_then(modified_ms);
+            let offset =
+                last.filter(|_| config.cluster_enabled()).map_or(Ok(None), |last| read_end(&last))?;
+            return Ok(Some(Stored {
+                manifest: Some(manifest),
+                length,
+                offset: Some(offset.unwrap_or(0)),
+                written_ms,
+                id: None,
+            }));
         }
         let dump = dump_path(config);
         let length = file_length(&dump).map_err(|error| unreadable(&dump, &error))?;

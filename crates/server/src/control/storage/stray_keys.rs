@@ -3,14 +3,14 @@
 //! Each time there is a new RDB file, `stray-keys-<unix ms>.rdb`. The node never reads or removes these files.
 
 use super::places::in_directory;
-use super::{temporary, Storage, SAVED};
+use super::{SAVED, Storage, temporary};
 use crate::control::snapshot::{Plan, Purpose, Way};
 use ::rdb::file::PRODUCERS;
 use apply::FileWriter;
 use futures_lite::future::zip;
 use node::SnapshotFormat;
 use runtime::clock::unix_ms;
-use runtime::mailbox::{mailbox, Notify};
+use runtime::mailbox::{Notify, mailbox};
 use slot::SlotSet;
 use std::path::Path;
 use std::sync::Arc;

@@ -27,11 +27,7 @@ impl BackOff {
     pub fn failures(&self, now_us: u64, load: &Load) -> u32 {
         let is_same =
             self.cost_classes & cost_class(load) != 0 && (self.was_overloaded || !load.is_overloaded);
-        if is_same && self.remembers(now_us) {
-            self.failures
-        } else {
-            0
-        }
+        if is_same && self.remembers(now_us) { self.failures } else { 0 }
     }
 
     /// Returns whether the step may be tried.

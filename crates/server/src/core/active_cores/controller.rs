@@ -23,7 +23,7 @@ mod tests;
 use super::back_off::BackOff;
 use super::load::Load;
 use super::meter::Reading;
-use super::trial::{window_us, Trial, EASY};
+use super::trial::{EASY, Trial, window_us};
 
 /// The factor of a step that wakes cores.
 const STEP: u8 = 4;
@@ -170,7 +170,7 @@ impl Controller {
             Phase::Measuring(trial, _, Some(earlier))
                 if trial.has_lost_its_load(&Load::between(&self.latest.readings, sample.readings)) =>
             {
-                return self.judge(trial, earlier, u32::MAX, sample, free)
+                return self.judge(trial, earlier, u32::MAX, sample, free);
             }
             Phase::Measuring(trial, windows, _) => return self.judge(trial, load, windows, sample, free),
         }
@@ -234,11 +234,7 @@ impl Controller {
     /// Returns slightly fewer cores than `active`, if none of them would have more slices for that.
     fn evenly(&self, active: u8) -> u8 {
         let fewest = self.cores.div_ceil(self.cores.div_ceil(active));
-        if fewest >= active - active / 8 {
-            fewest
-        } else {
-            active
-        }
+        if fewest >= active - active / 8 { fewest } else { active }
     }
 
     fn end_period(&mut self, sample: Sample<'_>) -> Option<Decision> {

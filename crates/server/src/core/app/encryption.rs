@@ -1,7 +1,7 @@
 //! What a core does for connections with TLS: it tells the node of clients whose handshake is done, and gives it their plain
 //! text. The functions are never inlined, so that they stay out of the way of other connections.
 
-use super::{node_conn, App};
+use super::{App, node_conn};
 use crate::core::encrypted::{Done, End, Link};
 use crate::encryption::names_of_user;
 use runtime::data::{CloseReason, ConnId, Io, Sent};

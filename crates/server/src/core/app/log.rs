@@ -1,7 +1,7 @@
 //! A core's side of the log: its changes leave, and its replies wait for the commit point.
 
 use super::send::send;
-use super::{shell, App};
+use super::{App, shell};
 use node::Replies;
 use relay::frames::{self, Kind};
 use runtime::data::Io;

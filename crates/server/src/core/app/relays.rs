@@ -1,11 +1,11 @@
 //! A core's side of the plain port: it moves the bytes of the clients that another node serves. The decisions are those of [`Relays`].
 
 use super::send::send;
-use super::{shell, App, Luggage};
+use super::{App, Luggage, shell};
 use crate::core::encrypted::Link;
 use crate::messages::{Dialed, ToAdmin};
-use node::plain::{self, Leaver};
 use node::Core;
+use node::plain::{self, Leaver};
 use relay::{Conn, Failure, MovingClient, Output, Relays};
 use runtime::data::{ConnId, Io};
 use std::any::Any;

@@ -1,6 +1,6 @@
 //! The turn that the hub of a replica takes with a short errand, in place of a sleeping core (`owner.rs`).
 
-use super::{commands_now, App};
+use super::{App, commands_now};
 use node::Errand;
 
 impl App {

@@ -3,7 +3,7 @@
 
 use super::App;
 use crate::messages::ToHub;
-use canary::{is_planted, Bug};
+use canary::{Bug, is_planted};
 use node::{Replies, ToControl};
 use replication::sync::{Confirmed, Need, Periods, Shown, Unconfirmed, Verdict};
 use runtime::clock::boot_us;

@@ -1,7 +1,7 @@
 //! A client that adds a new key with each write. No write hides an earlier one, so each loss is seen.
 
 use super::connection::Connection;
-use super::host::{moved_to, Host};
+use super::host::{Host, moved_to};
 use crate::model::Answer;
 use runtime::simulated::World;
 

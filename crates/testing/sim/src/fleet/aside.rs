@@ -5,7 +5,7 @@
 
 use super::host::{Host, PORT};
 use super::{Fleet, SECOND_US};
-use runtime::control::{list_files, make_directory, read_file, DataFile};
+use runtime::control::{DataFile, list_files, make_directory, read_file};
 use runtime::simulated::{Crash, DiskError, DiskFault};
 use std::path::{Path, PathBuf};
 

@@ -5,8 +5,8 @@
 //!
 //! In a second load, all keys that may go are in one slot, which transactions across cores keep locked. No write may be refused.
 
-use super::connection::Connection;
 use super::Fleet;
+use super::connection::Connection;
 use crate::model::Answer;
 use runtime::simulated::Crash;
 

@@ -106,7 +106,7 @@ impl Fleet {
             match self.is_healthy() {
                 Ok(true) => return Ok(()),
                 Err(why) if self.world.now_us() > end => {
-                    return Err(format!("the cluster does not recover: {why}"))
+                    return Err(format!("the cluster does not recover: {why}"));
                 }
                 Ok(false) | Err(_) => {}
             }

@@ -18,9 +18,9 @@ mod pairs;
 mod site;
 mod writers;
 
-use super::{Summary, RECOVERY_US, SECOND_US};
-use crate::world::catch_panic;
+use super::{RECOVERY_US, SECOND_US, Summary};
 use crate::Failure;
+use crate::world::catch_panic;
 use layout::Layout;
 use losses::Losses;
 use operator::Operator;

@@ -6,7 +6,7 @@
 use super::host::Host;
 use super::{Fleet, PRIMARIES, SECOND_US};
 use runtime::simulated::Crash;
-use slot::{SlotRange, SLOTS, SLOT_COUNT};
+use slot::{SLOT_COUNT, SLOTS, SlotRange};
 
 const SHARDS: usize = 5;
 /// For how many seconds the cluster may go on growing after the last fault. A giver pauses for up to a minute.

@@ -4,7 +4,7 @@
 //! 2. While the cluster is calm, there is no error and no connection ends. Each write runs, and the subscriber gets each message once.
 
 use super::connection::Connection;
-use super::host::{Host, BALLAST, PLAIN_PORT};
+use super::host::{BALLAST, Host, PLAIN_PORT};
 use crate::model::Answer;
 use runtime::simulated::World;
 use std::cmp::Ordering;

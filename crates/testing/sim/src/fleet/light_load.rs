@@ -3,8 +3,8 @@
 //! One client sends something at a time. If a core sleeps on a message, a reply or a push, its next tick mends that. So each
 //! answer has to be right, and to come long before a tick would bring it.
 
-use super::connection::Connection;
 use super::Fleet;
+use super::connection::Connection;
 use crate::model::Answer;
 use crate::world::KEYS;
 use std::collections::BTreeMap;

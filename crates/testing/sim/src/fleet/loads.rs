@@ -10,7 +10,7 @@
 //! keeps its old data, and takes over with that.
 
 use super::host::BALLAST;
-use super::{Fleet, Writer, PRIMARIES, SECOND_US};
+use super::{Fleet, PRIMARIES, SECOND_US, Writer};
 use runtime::simulated::Crash;
 
 /// How many values make the load long, and the size of each.

@@ -8,8 +8,8 @@
 //!    took while it was cut off, and that no other host has seen, may go whenever it syncs with its successor.
 //! 2. A single fault loses no write that was acknowledged more than [`LAG_US`] before it.
 
-use super::writer::Written;
 use super::Fleet;
+use super::writer::Written;
 use std::collections::BTreeMap;
 
 /// How far a replica may be behind its primary without faults, microseconds.

@@ -5,9 +5,9 @@
 //!     target: SETSLOT IMPORTING -> source: SETSLOT MIGRATING -> MIGRATE until the slot is empty -> all: SETSLOT NODE
 //! ```
 
+use super::Fleet;
 use super::host::PORT;
 use super::request::database_of;
-use super::Fleet;
 use crate::model::Answer;
 
 /// A slot that a host is importing or migrating.

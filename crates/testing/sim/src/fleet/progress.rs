@@ -16,7 +16,7 @@ use super::host::{Host, PORT};
 use super::process::Process;
 use super::{Fleet, PRIMARIES, SECOND_US};
 use commands::facts::{ReplicationFacts, Scale};
-use load::{command, key, Client, Command};
+use load::{Client, Command, command, key};
 use migration::State;
 use std::sync::Arc;
 

@@ -2,9 +2,9 @@
 //! A primary whose bus stands still must not acknowledge writes beside its successor.
 
 use super::connection::Connection;
-use super::host::{Host, BALLAST};
+use super::host::{BALLAST, Host};
 use super::settings::NODE_TIMEOUT_MS;
-use super::{Failure, Fleet, Summary, PRIMARIES, SECOND_US};
+use super::{Failure, Fleet, PRIMARIES, SECOND_US, Summary};
 use crate::model::Answer;
 
 /// How many keys a client writes. They are on all cores.

@@ -7,7 +7,7 @@
 
 use super::connection::Connection;
 use super::host::moved_to;
-use super::search::{found, words, CREATE};
+use super::search::{CREATE, found, words};
 use super::{Fleet, SECOND_US};
 use crate::model::Answer;
 use runtime::simulated::Crash;
@@ -149,7 +149,7 @@ impl Fleet {
                     answer => {
                         return Err(format!(
                             "host {host} has not each document once: {query} gives {answer:?}"
-                        ))
+                        ));
                     }
                 }
             }

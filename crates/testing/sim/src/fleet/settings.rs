@@ -1,10 +1,10 @@
 //! The directives of the simulated nodes. The seed chooses them, and they are the same for all nodes of a run.
 
-use super::host::{PLAIN_PORT, PORT};
 use super::PRIMARIES;
+use super::host::{PLAIN_PORT, PORT};
 use commands::facts::Scale;
 use config::Config;
-use runtime::simulated::{Crash, HostId, World, ALL_HOSTS};
+use runtime::simulated::{ALL_HOSTS, Crash, HostId, World};
 use std::collections::BTreeMap;
 
 /// `cluster-node-timeout`, milliseconds.

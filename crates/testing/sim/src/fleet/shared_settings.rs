@@ -13,7 +13,9 @@ use std::collections::BTreeMap;
 const AGREEMENT_US: u64 = 15 * SECOND_US;
 
 fn library(name: &str, version: u64) -> String {
-    format!("#!lua name={name}\nredis.register_function{{function_name='{name}', callback=function() return {version} end, flags={{'no-writes'}}}}")
+    format!(
+        "#!lua name={name}\nredis.register_function{{function_name='{name}', callback=function() return {version} end, flags={{'no-writes'}}}}"
+    )
 }
 
 impl Fleet {

@@ -24,7 +24,7 @@ mod small;
 
 use super::host::Host;
 use super::settings::SyncCommit;
-use super::{Fleet, Summary, PRIMARIES, SECOND_US};
+use super::{Fleet, PRIMARIES, SECOND_US, Summary};
 use crate::Failure;
 use canary::Bug;
 use clients::Clients;

@@ -2,7 +2,7 @@
 
 use super::connection::Connection;
 use super::host::Host;
-use super::request::{command, is_single, Keys, Meaning, Request, GROUPS};
+use super::request::{GROUPS, Keys, Meaning, Request, command, is_single};
 use super::settings::Settings;
 use crate::model::Answer;
 use runtime::simulated::World;

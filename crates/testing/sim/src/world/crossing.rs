@@ -8,14 +8,14 @@
 
 use super::hold::Hold;
 use super::tight_budget::SlowReaders;
-use super::{catch_panic, check_history, conn, Failure, World, KEYS};
+use super::{Failure, KEYS, World, catch_panic, check_history, conn};
 use crate::client::encode;
 use crate::model::{Op, Outcome, Style};
 use cluster::{ClusterState, NodeId, RoutingMap, RoutingNode};
 use commands::facts::{JournalFacts, NodeFacts, ReplicationFacts, Scale};
 use commands::statistics::WaitReason;
 use node::{BusLoad, FromControl, Random};
-use slot::{SlotSet, SLOT_COUNT};
+use slot::{SLOT_COUNT, SlotSet};
 use std::sync::Arc;
 
 /// How a command gets to keys of other cores.
@@ -191,7 +191,7 @@ impl Causes {
             WaitReason::ClientPause if is_first && holds => return world.pause_clients(core),
             WaitReason::ClientPause if is_first => return world.skipped_us += PAUSE_MS * 1000,
             WaitReason::Buffers if is_first && holds => {
-                return self.readers.leave(&self.node.budget, -40 << 20)
+                return self.readers.leave(&self.node.budget, -40 << 20);
             }
             WaitReason::Buffers if is_first => return self.readers = SlowReaders::default(),
             _ => return,

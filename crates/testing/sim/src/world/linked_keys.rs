@@ -3,7 +3,7 @@
 //! Any reply may be right. A replica that begins at a random cut has to end with the same keys (`replica.rs`).
 
 use super::hold::Hold;
-use super::{catch_panic, Failure, World};
+use super::{Failure, World, catch_panic};
 use crate::client::encode;
 use node::Random;
 

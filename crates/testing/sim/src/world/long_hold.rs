@@ -3,7 +3,7 @@
 //! Every other seed holds them as for a failover. The others have a log that is behind, and no room for closed clients.
 
 use super::hold::Hold;
-use super::{catch_panic, check_history, Failure, World, TICKS};
+use super::{Failure, TICKS, World, catch_panic, check_history};
 use node::Core;
 
 /// For how many steps the clients go on after the hold is in force.

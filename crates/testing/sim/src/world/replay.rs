@@ -1,9 +1,9 @@
 //! Compares the keys of the cores with their log: the log has to give the same keys when another core runs it.
 
-use super::{conn, new_core, World};
+use super::{World, conn, new_core};
 use crate::client::encode;
 use crate::cut::{self, units};
-use crate::model::{joined, sorted, text, State};
+use crate::model::{State, joined, sorted, text};
 use commands::Now;
 use node::{Core, Sealed};
 use replication::join;

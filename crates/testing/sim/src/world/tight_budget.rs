@@ -3,7 +3,7 @@
 //! The limits are shrunk, so that replies of a few bytes count as long. Reads are cut and repeated, pipelines wait at their connections,
 //! shares put reads off, and scripts wait at the gate. One order still has to explain all answers, and nothing may stay claimed.
 
-use super::{catch_panic, check_history, Failure, World};
+use super::{Failure, World, catch_panic, check_history};
 use commands::budget::{Budget, Buffers, Claim, Holding, Use};
 use commands::facts::{NodeFacts, Scale};
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! once. Clients may hang up before their calls run.
 
 use super::hold::Hold;
-use super::{catch_panic, new_core_of, Failure, World};
+use super::{Failure, World, catch_panic, new_core_of};
 use crate::client::encode;
 use commands::facts::NodeFacts;
 use node::Random;

@@ -1,6 +1,6 @@
 //! The random commands of a node's clients.
 
-use super::{conn, World, KEYS};
+use super::{KEYS, World, conn};
 use crate::client::encode;
 use crate::model::{Key, Op, Outcome, Style};
 use std::collections::VecDeque;

@@ -40,10 +40,9 @@ impl Keys {
                     let record = model.get_mut(key).map(|(_, record)| &mut record.value);
                     let Some(Value::Hash(hash)) = record else { panic!("only a hash has fields") };
                     for field in fields {
-                        assert!(hash
-                            .remove(field)
-                            .and_then(|(_, expiry)| expiry)
-                            .is_some_and(|at| at < now_ms));
+                        assert!(
+                            hash.remove(field).and_then(|(_, expiry)| expiry).is_some_and(|at| at < now_ms)
+                        );
                     }
                     if hash.is_empty() {
                         model.remove(key);

@@ -1,11 +1,11 @@
 //! The commands on strings, and on keys of any type.
 
-use super::{Keys, Record, Value, DATABASES, SEED};
+use super::{DATABASES, Keys, Record, SEED, Value};
 use crate::draw::{Draw, Elements};
 use datatypes::extension::{Extension, Label};
 use fastrand::Rng;
 use keyspace::{
-    locate_in, AccessClock, Bulk, ExpiryChange, Form, NewValue, OwnedRecord, OwnedValue, Replaced,
+    AccessClock, Bulk, ExpiryChange, Form, NewValue, OwnedRecord, OwnedValue, Replaced, locate_in,
 };
 use std::sync::Arc;
 use timeseries::{Options, Series};

@@ -1,11 +1,11 @@
 //! The model of a stream's groups, and the commands of their consumers.
 
-use super::entries::Pairs;
 use super::Life;
+use super::entries::Pairs;
 use crate::copies;
 use crate::draw::Draw;
 use datatypes::stream::{
-    self, Claim, Claimed, ConsumerId, Deliveries, Stream, StreamId, MOST_DELIVERIES, RELEASED,
+    self, Claim, Claimed, ConsumerId, Deliveries, MOST_DELIVERIES, RELEASED, Stream, StreamId,
 };
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -75,7 +75,7 @@ impl Group {
     }
 
     fn assert_listed(&self, found: Deliveries<'_>, is_listed: impl Fn(StreamId, &Pending) -> bool) {
-        let expected = self.pending.iter().filter(|(&id, pending)| is_listed(id, pending));
+        let expected = self.pending.iter().filter(|&(&id, pending)| is_listed(id, pending));
         let expected = expected.map(|(&id, pending)| (id, pending.consumer, pending.time, pending.count));
         assert!(found.map(|one| (one.id, one.consumer, one.delivery_time, one.delivery_count)).eq(expected));
     }

@@ -1,8 +1,8 @@
 //! The values of caches: replies of an API, parts of web pages, and bytes that do not compress.
 
-use super::document::{fields, json, Document};
+use super::document::{Document, fields, json};
 use super::objects::product;
-use super::{expiring, Command, Source};
+use super::{Command, Source, expiring};
 
 /// The utility classes of a style sheet.
 const CLASSES: &str = "flex grid block hidden items-center justify-between gap-2 gap-4 p-2 p-4 px-3 py-1 mt-2 mb-4 \
@@ -33,7 +33,11 @@ fn html_block(source: &mut Source) -> String {
         [4, 3].map(|count| (0..count).map(|_| style.one_of(CLASSES)).collect::<Vec<_>>().join(" "));
     let (id, slug) = (source.id(), source.slug());
     let content = match template % 4 {
-        0 => format!("<h2 id=\"{slug}\">{}</h2>\n  <p class=\"{inner}\">{}</p>", source.title(), source.prose(150)),
+        0 => format!(
+            "<h2 id=\"{slug}\">{}</h2>\n  <p class=\"{inner}\">{}</p>",
+            source.title(),
+            source.prose(150)
+        ),
         1 => format!(
             "<a class=\"{inner}\" href=\"/p/{slug}\" data-product-id=\"{id}\">\n    \
             <img src=\"/images/products/{id}/small.webp\" alt=\"{0}\" loading=\"lazy\" width=\"320\" height=\"240\">\n    \
@@ -41,7 +45,9 @@ fn html_block(source: &mut Source) -> String {
             source.title()
         ),
         2 => {
-            let link = |term| format!("    <li class=\"{inner}\"><a href=\"/tags/{term}\" rel=\"tag\">{term}</a></li>\n");
+            let link = |term| {
+                format!("    <li class=\"{inner}\"><a href=\"/tags/{term}\" rel=\"tag\">{term}</a></li>\n")
+            };
             let links: String = (0..source.log_normal(4, 30)).map(|_| link(source.term())).collect();
             format!("<ul role=\"list\">\n{links}  </ul>")
         }

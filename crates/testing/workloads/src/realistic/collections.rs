@@ -2,7 +2,7 @@
 
 use super::document::{fields, flat};
 use super::source::{DAY_S, NOW_S};
-use super::{command, Command, Source};
+use super::{Command, Source, command};
 
 /// How many keys the events and the leaderboards are spread over.
 const LARGE_KEYS: u64 = 4;

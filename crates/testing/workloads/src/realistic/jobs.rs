@@ -1,10 +1,10 @@
 //! Background jobs: finished ones in the hashes of BullMQ, and waiting ones in the lists of Sidekiq and Celery.
 
 use super::document::Document::{self, List, Null};
-use super::document::{fields, flat, json, Fields};
+use super::document::{Fields, fields, flat, json};
 use super::objects::{cart, user};
-use super::source::{base64, NOW_S};
-use super::{command, Command, Source};
+use super::source::{NOW_S, base64};
+use super::{Command, Source, command};
 
 /// Returns the name of a job, and its arguments.
 fn task(source: &mut Source) -> (&'static str, Fields) {

@@ -1,7 +1,7 @@
 //! The users and products of a shop, as hashes and as JSON documents. The other data sets embed them.
 
-use super::document::{fields, flat, json, Document, Fields};
-use super::{command, Command, Source};
+use super::document::{Document, Fields, fields, flat, json};
+use super::{Command, Source, command};
 
 /// Returns what identifies a user.
 pub fn user(source: &mut Source) -> Fields {

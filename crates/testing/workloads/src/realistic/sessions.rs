@@ -1,9 +1,9 @@
 //! Sessions, with the keys and formats of Django, phpredis and express-session.
 
-use super::document::{fields, json, Document, Fields};
+use super::document::{Document, Fields, fields, json};
 use super::objects::{cart, user};
 use super::source::DAY_S;
-use super::{expiring, Command, Source};
+use super::{Command, Source, expiring};
 
 /// Returns what an application adds to the fields of its framework. Many sessions have nothing of it.
 fn of_application(source: &mut Source) -> Fields {

@@ -7,10 +7,10 @@
 //! 3. A feed has to acknowledge the rest, and that byte during SHUTDOWN, because SHUTDOWN and slot migrations wait for all replicas.
 
 use super::spool::{Room, Spool};
-use crate::client::{Address, Client, Login, ANSWER_WITHIN};
-use crate::mirror::fault::{code, Fault, Step};
+use crate::client::{ANSWER_WITHIN, Address, Client, Login};
+use crate::mirror::fault::{Fault, Step, code};
 use crate::mirror::nodes::{Info, Node};
-use replication::{acknowledgement, Event, Greeting, Link, LinkError, ReplicationId};
+use replication::{Event, Greeting, Link, LinkError, ReplicationId, acknowledgement};
 use resp::Response;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
@@ -158,7 +158,7 @@ impl Reader {
                     Ok(Some(Event::Refused { reply, .. })) | Err(LinkError::Psync(reply))
                         if is_lasting(&reply) =>
                     {
-                        return Ok(reply)
+                        return Ok(reply);
                     }
                     Ok(Some(_)) => {}
                     Err(error) => return Err(Fault::Passing(format!("{}: {error}", self.address))),

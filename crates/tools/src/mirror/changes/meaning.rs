@@ -4,7 +4,7 @@ use super::expiries::Part;
 use crate::mirror::key::Key;
 use commands::table::{Flags, KeyFlags, Run};
 use commands::{Command, Table};
-use resp::{parse_integer, Args, Response};
+use resp::{Args, Response, parse_integer};
 use slot::{Slot, SlotRange, SlotSet};
 
 pub enum Meaning<'a> {

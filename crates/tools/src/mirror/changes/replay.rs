@@ -15,7 +15,7 @@ use crate::mirror::marker::{self, Marker};
 use crate::mirror::nodes::{Listing, Pipeline, Side};
 use crate::mirror::tracker::{Tracker, Verdict};
 use crate::terminal::printable;
-use resp::{write_command, Response};
+use resp::{Response, write_command};
 use slot::{Slot, SlotSet};
 use std::time::{Duration, Instant};
 

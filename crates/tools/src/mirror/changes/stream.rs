@@ -3,7 +3,7 @@
 use super::Feed;
 use crate::mirror::fault::{Fault, Step};
 use crate::terminal::printable;
-use resp::{Args, Batch, Limits, Partial, MAX_OFFSET};
+use resp::{Args, Batch, Limits, MAX_OFFSET, Partial};
 
 /// About how many bytes a batch has. The target answers one batch before it gets the next.
 const BATCH: usize = 1 << 20;

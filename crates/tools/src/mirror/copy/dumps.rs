@@ -1,13 +1,13 @@
 //! Reads keys of either side with DUMP.
 
 use crate::key_reader::reading_limits;
-use crate::mirror::fault::{code, Fault, Step, LOST, NO_DATABASE};
+use crate::mirror::fault::{Fault, LOST, NO_DATABASE, Step, code};
 use crate::mirror::key::Key;
 use crate::mirror::nodes::{Info, Pipeline, Side};
 use crate::mirror::tracker::Between;
 use crate::restore::payloads::now_ms;
 use rdb::{Limits, Value};
-use resp::{write_command, Response};
+use resp::{Response, write_command};
 use std::collections::BTreeMap;
 
 /// About how many bytes of values are asked for at once.

@@ -26,13 +26,8 @@ pub fn difference(source: &Dump, target: &Dump, now_ms: u64) -> Option<Differenc
     // A key or a field may have expired on one side, and be about to on the other.
     let lasts =
         || matches!(difference_at(source, target, now_ms + SLIGHT_SHIFT_MS), Some(Difference::Plain(_)));
-    difference_at(source, target, now_ms).map(|now| {
-        if now != Difference::Slight && lasts() {
-            now
-        } else {
-            Difference::Slight
-        }
-    })
+    difference_at(source, target, now_ms)
+        .map(|now| if now != Difference::Slight && lasts() { now } else { Difference::Slight })
 }
 
 fn difference_at(source: &Dump, target: &Dump, now_ms: u64) -> Option<Difference> {

@@ -9,7 +9,7 @@
 //! a sweep.
 
 use super::census::Census;
-use super::{dumps, Copier};
+use super::{Copier, dumps};
 use crate::key_reader::{Found, KeyReader, Stop};
 use crate::mirror::changes::{Feed, Room};
 use crate::mirror::fault::{Fault, Step};
@@ -138,7 +138,7 @@ fn write(
                 copier.write(entry)?;
             }
             Found::DamagedKey { database, key, reason } => {
-                return Err(format!("Cannot carry {}: {reason}.", Key::new(database, key)).into())
+                return Err(format!("Cannot carry {}: {reason}.", Key::new(database, key)).into());
             }
             Found::End => has_ended = true,
             _ => {}

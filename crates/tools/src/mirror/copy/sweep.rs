@@ -1,7 +1,7 @@
 //! Compares all keys of some slots: first those that only the target has, whose deletion makes room, and then those of the source.
 
 use super::dumps::{self, Dump, Portion};
-use super::equality::{difference, Difference};
+use super::equality::{Difference, difference};
 use crate::mirror::fault::Step;
 use crate::mirror::key::Key;
 use crate::mirror::nodes::{Listing, Side};

@@ -4,13 +4,12 @@
 //! 2. An unknown entry of `index_definition` or of a field is refused. One at the top of the reply is taken for a statistic.
 
 use super::field::Field;
-use super::settings::{counted, missing, option, Settings};
+use super::settings::{Settings, counted, missing, option};
 use resp::Response;
 use std::collections::BTreeSet;
 
 /// The default stop words, sorted. Only valkey-search lists them.
-pub const STOP_WORDS: &str =
-    "a an and are as at be but by for if in into is it no not of on or such that the their \
+pub const STOP_WORDS: &str = "a an and are as at be but by for if in into is it no not of on or such that the their \
                               then there these they this to was will with";
 /// The characters that separate English words in valkey-search by default.
 const PUNCTUATION: &[u8] = br#",.<>{}[]"':;!@#$%^&*()-+=~/\|?"#;

@@ -1,6 +1,6 @@
 //! A field of a schema, as an item of `attributes` in FT.INFO describes it.
 
-use super::settings::{counted, option, Settings};
+use super::settings::{Settings, counted, option};
 use crate::terminal::quoted;
 use resp::Response;
 

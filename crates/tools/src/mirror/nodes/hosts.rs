@@ -1,10 +1,10 @@
 //! Checks that the hosts of a URL are ways to the same data. The mirror uses one of them at a time, and would miss the keys of the others.
 
-use super::side::{ask_sentinel, SURVEY_WITHIN};
+use super::side::{SURVEY_WITHIN, ask_sentinel};
 use super::{Info, Url};
 use crate::client::{Address, Client};
 use crate::members::primaries;
-use crate::mirror::fault::{is_passing, Fault, Step};
+use crate::mirror::fault::{Fault, Step, is_passing};
 use std::collections::BTreeSet;
 
 /// What the hosts of a URL have answered.
@@ -60,14 +60,15 @@ impl Hosts {
                 Kind::Detached => unknown.push(format!("{address} is not connected with {one}")),
                 // Sentinels disagree for a moment in each failover.
                 Kind::Sentinel => {
-                    let why = format!("The Sentinels {one} and {address} of the {side} name different primaries.");
+                    let why =
+                        format!("The Sentinels {one} and {address} of the {side} name different primaries.");
                     return Err(Fault::Passing(why));
                 }
                 _ => {
                     return Err(Fault::Fatal(format!(
                         "The hosts {one} and {address} of the {side} have different data. A URL names one cluster, or one primary \
                          and its replicas. The mirror neither merges nor fills independent servers."
-                    )))
+                    )));
                 }
             }
         }

@@ -61,11 +61,7 @@ impl Info {
         let rows = self.0.lines().filter_map(|line| line.strip_prefix("cmdstat_")?.split_once(':'));
         let writes = rows.map(|(name, parts)| {
             let number = |name| part(parts, name).and_then(|number| number.parse::<u64>().ok()).unwrap_or(0);
-            if is_write(name) {
-                number("calls").saturating_sub(number("failed_calls"))
-            } else {
-                0
-            }
+            if is_write(name) { number("calls").saturating_sub(number("failed_calls")) } else { 0 }
         });
         writes.reduce(u64::saturating_add)
     }

@@ -3,8 +3,8 @@
 //! Every tag gets a reply, in the order of the commands. A broken connection is an error reply with the code [`LOST`].
 
 use super::Side;
-use crate::mirror::fault::{concerns_node, is_passing, LOST, NO_DATABASE};
-use resp::{write_command, Response};
+use crate::mirror::fault::{LOST, NO_DATABASE, concerns_node, is_passing};
+use resp::{Response, write_command};
 use std::error::Error;
 
 pub struct Pipeline<T> {
@@ -127,7 +127,7 @@ impl Lane {
         if self.highest_database > connection.highest_database {
             match connection.client.try_call(&["SELECT", &self.highest_database.to_string()])? {
                 Response::Error(error) if error.starts_with("ERR") => {
-                    return Ok(Some(format!("{NO_DATABASE} {error}")))
+                    return Ok(Some(format!("{NO_DATABASE} {error}")));
                 }
                 Response::Error(error) => return Ok(Some(error)),
                 _ => connection.client.call(&["SELECT", "0"])?,
@@ -140,7 +140,7 @@ impl Lane {
     fn read(&mut self, side: &mut Side, node: usize, database: u64) -> Response {
         match &self.failure {
             Some(error) if is_passing(error) || database == self.highest_database => {
-                return Response::Error(error.clone())
+                return Response::Error(error.clone());
             }
             Some(_) => return Response::Error("TRYAGAIN another database is missing".into()),
             None => {}

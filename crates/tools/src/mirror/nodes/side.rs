@@ -6,13 +6,13 @@
 
 use super::hosts::Hosts;
 use super::{Info, Pipeline, Url};
-use crate::client::{Address, Client, ANSWER_WITHIN};
-use crate::members::{self, ranges, Primary};
+use crate::client::{ANSWER_WITHIN, Address, Client};
+use crate::members::{self, Primary, ranges};
 use crate::mirror::fault::{Fault, Step};
-use crate::restore::abilities::{setting, Formats, Limits};
+use crate::restore::abilities::{Formats, Limits, setting};
 use crate::terminal::printable;
-use resp::{write_command, Response};
-use slot::{Slot, SlotSet, SLOT_COUNT};
+use resp::{Response, write_command};
+use slot::{SLOT_COUNT, Slot, SlotSet};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 

@@ -1,13 +1,12 @@
 //! The URL of one side. Libraries for URLs refuse its list of hosts. No error repeats a part that may be a password.
 
-use crate::client::{read_password, Address, Login};
+use crate::client::{Address, Login, read_password};
 use crate::transport::TlsOptions;
 use percent_encoding::percent_decode_str;
 use std::error::Error;
 use std::path::Path;
 
-const FORM: &str =
-    "a URL is like redis://host:6379, rediss://user:password@host:6379 or redis+sentinel://host:26379/name. \
+const FORM: &str = "a URL is like redis://host:6379, rediss://user:password@host:6379 or redis+sentinel://host:26379/name. \
                     In a password, write / ? % as %2F %3F %25";
 
 #[derive(Clone)]
@@ -39,7 +38,7 @@ impl Url {
         match (has_sentinels, path) {
             (false, "") => {}
             (false, _) if path.parse::<u64>().is_ok() => {
-                return Err("the mirror copies all databases, so leave the number out of the URL".into())
+                return Err("the mirror copies all databases, so leave the number out of the URL".into());
             }
             (true, _) if !path.is_empty() && !path.contains(['/', '@']) => {}
             _ => return Err(FORM.into()),
@@ -55,7 +54,7 @@ impl Url {
                 "sentinel-user" => sentinel_user = value,
                 "sentinel-password-file" => sentinel_password = read_password(Path::new(&value))?,
                 "cacert" | "cert" | "key" | "sni" | "insecure" if !tls.tls => {
-                    return Err(format!("{name} needs a URL that begins with rediss").into())
+                    return Err(format!("{name} needs a URL that begins with rediss").into());
                 }
                 "cacert" => tls.cacert = Some(value.into()),
                 "cert" => tls.cert = Some(value.into()),
@@ -65,7 +64,7 @@ impl Url {
                 _ => {
                     return Err(
                         "the URL has an unknown option. `ringslot mirror --help` lists the options".into()
-                    )
+                    );
                 }
             }
         }

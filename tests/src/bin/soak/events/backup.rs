@@ -6,12 +6,12 @@ use std::process::Command;
 use ringslot_tests::client::Address;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
-use ringslot_tests::server::{free_port, Setup};
+use ringslot_tests::server::{Setup, free_port};
 
 use super::any_shard;
 use crate::fleet::OPERATOR;
 use crate::loads::{bank, stock};
-use crate::node::{spawn, tail, Node, Running};
+use crate::node::{Node, Running, spawn, tail};
 use crate::soak::{Look, Outcome, Soak};
 
 pub fn back_up_and_restore(soak: &Soak, random: &mut Random) -> Outcome {

@@ -7,9 +7,9 @@ use ringslot_tests::reply::Value;
 use super::any_shard;
 use super::backup::run_tool;
 use crate::loads::BUSY_KEYS;
-use crate::node::{words, Node};
-use crate::router::{slot_of, SLOTS};
-use crate::soak::{lock, Harm, Look, Outcome, Soak};
+use crate::node::{Node, words};
+use crate::router::{SLOTS, slot_of};
+use crate::soak::{Harm, Look, Outcome, Soak, lock};
 
 /// How many slots move together with a busy one.
 const MOVED_SLOTS: usize = 800;

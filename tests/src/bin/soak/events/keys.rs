@@ -1,12 +1,12 @@
 //! Keys that a node removes by itself: by expiry, and by eviction.
 
 use ringslot_tests::random::Random;
-use ringslot_tests::reply::{quoted, Value};
+use ringslot_tests::reply::{Value, quoted};
 
 use super::any_shard;
-use crate::loads::{cache, BUSY_KEYS, EXPIRY_DB, MIX_DBS};
+use crate::loads::{BUSY_KEYS, EXPIRY_DB, MIX_DBS, cache};
 use crate::node::Node;
-use crate::router::{command, Request, Router};
+use crate::router::{Request, Router, command};
 use crate::soak::{Look, Outcome, Soak};
 
 /// So many keys stay in a busy slot. Expiry needs several steps to get past them.

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use ringslot_tests::random::Random;
-use rustix::process::{getrlimit, prlimit, Pid, Resource, Rlimit};
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
 use super::any_shard;
 use super::jobs::begin_any;

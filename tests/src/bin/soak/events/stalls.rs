@@ -12,7 +12,7 @@ use ringslot_tests::random::Random;
 use ringslot_tests::reply::encode;
 
 use super::any_shard;
-use crate::checks::{most_resident, REPLICA_BYTES};
+use crate::checks::{REPLICA_BYTES, most_resident};
 use crate::fleet::Shard;
 use crate::loads::cache;
 use crate::node::Node;
@@ -75,7 +75,7 @@ pub fn subscribers(soak: &Soak, random: &mut Random) -> Outcome {
             let reply = publisher.try_call(&["SPUBLISH", channel, &message]);
             match reply.map_err(|error| format!("{primary} does not answer a publisher: {error}"))? {
                 reply if reply.is_error() => {
-                    return Err(format!("{primary} answers SPUBLISH with {}", reply.text()))
+                    return Err(format!("{primary} answers SPUBLISH with {}", reply.text()));
                 }
                 reply if reply.integer() == 0 => return Ok(()),
                 _ => {}

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 
-use crate::node::{words, Node};
-use crate::router::{command, Answer, Args, Request, Router};
-use crate::soak::{lock, Outcome, Soak, Tally};
+use crate::node::{Node, words};
+use crate::router::{Answer, Args, Request, Router, command};
+use crate::soak::{Outcome, Soak, Tally, lock};
 
 const DB: u16 = 0;
 const BOOKS: usize = 4;

@@ -10,8 +10,8 @@ use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 
 use super::filler;
-use crate::router::{command, Request, Router};
-use crate::soak::{lock, Outcome, Soak, Tally};
+use crate::router::{Request, Router, command};
+use crate::soak::{Outcome, Soak, Tally, lock};
 
 pub const DB: u16 = 0;
 pub const PREFIX: &str = "cache:";

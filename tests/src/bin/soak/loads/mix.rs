@@ -2,8 +2,8 @@
 //!
 //! Any reply is right here. What the commands do to replicas, files and moves shows in the other checks.
 
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::Mutex;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use ringslot_tests::generator::{Family, Generator, Group, Step};
@@ -11,8 +11,8 @@ use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 
 use super::MIX_DBS;
-use crate::router::{command, Answer, Args, Request, Router};
-use crate::soak::{lock, Outcome, Soak, Tally};
+use crate::router::{Answer, Args, Request, Router, command};
+use crate::soak::{Outcome, Soak, Tally, lock};
 
 /// These would reach the data or the settings of other loads.
 const LEFT_OUT: &[&[u8]] = &[b"FLUSHALL", b"FLUSHDB", b"SWAPDB", b"CONFIG"];

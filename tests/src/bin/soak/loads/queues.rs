@@ -14,15 +14,15 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{channel, Receiver};
 use std::sync::Mutex;
+use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use ringslot_tests::scripts::{ioredis, redis_py};
-use rustix::process::{kill_process_group, Pid, Signal};
+use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::node::{append_to, tail};
-use crate::soak::{lock, Outcome, Soak, Tally};
+use crate::soak::{Outcome, Soak, Tally, lock};
 
 /// A program that does no job for so long after an upset is restarted: client libraries do not survive every failover.
 const RESTART_AFTER: Duration = Duration::from_secs(20);

@@ -11,8 +11,8 @@ use ringslot_tests::reply::Value;
 use ringslot_tests::values::args;
 
 use crate::node::words;
-use crate::router::{command, Answer, Args, Request, Router};
-use crate::soak::{lock, Outcome, Soak, Tally};
+use crate::router::{Answer, Args, Request, Router, command};
+use crate::soak::{Outcome, Soak, Tally, lock};
 
 const ITEMS: usize = 1_000;
 const PAUSE: Duration = Duration::from_millis(20);

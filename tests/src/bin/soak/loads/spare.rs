@@ -5,8 +5,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::SPARE_DBS;
-use crate::router::{command, Request, Router};
-use crate::soak::{lock, Outcome, Soak, Tally};
+use crate::router::{Request, Router, command};
+use crate::soak::{Outcome, Soak, Tally, lock};
 
 const PAGES: usize = 50;
 const PAUSE: Duration = Duration::from_secs(1);

@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
 
-use super::{filler, STOCK_DB};
-use crate::node::{words, Node};
-use crate::router::{command, Args, Request, Router};
-use crate::soak::{lock, Outcome, Soak, Tally};
+use super::{STOCK_DB, filler};
+use crate::node::{Node, words};
+use crate::router::{Args, Request, Router, command};
+use crate::soak::{Outcome, Soak, Tally, lock};
 
 const STRING_BYTES: usize = 3000;
 const ELEMENT_BYTES: usize = 200;

@@ -2,7 +2,7 @@
 
 use super::super::{in_sync, settings};
 use super::slots;
-use crate::world::{share, World, NODE_TIMEOUT};
+use crate::world::{NODE_TIMEOUT, World, share};
 use cluster::{Cluster, ClusterError, Takeover};
 use slot::SlotSet;
 

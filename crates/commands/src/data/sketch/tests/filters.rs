@@ -1,6 +1,6 @@
 //! Bloom and Cuckoo filters.
 
-use super::{bulk, check, payload, WRONG_TYPE};
+use super::{WRONG_TYPE, bulk, check, payload};
 use crate::testing::TestNode;
 
 #[test]

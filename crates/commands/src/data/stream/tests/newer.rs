@@ -1,7 +1,7 @@
 //! What Redis 8 has added: the replies, and that replicas get commands of Redis 7.2.
 
 use super::{claim, grouped};
-use crate::testing::{TestNode, NOW_MS};
+use crate::testing::{NOW_MS, TestNode};
 
 /// Makes a stream with three entries, which are pending in the groups `g` and `h`.
 fn delivered() -> TestNode {

@@ -2,7 +2,7 @@
 
 use crate::state::search::series::Round;
 use crate::state::search::{Job, Query, Step, Task};
-use crate::testing::{check, TestNode};
+use crate::testing::{TestNode, check};
 use resp::OwnedBatch;
 use std::sync::Arc;
 

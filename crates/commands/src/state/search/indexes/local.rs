@@ -9,10 +9,10 @@
 //! 2. A scan stalls at the first document for which there is no room. So one that needs nothing more ends in a full node, too.
 
 use super::room::{Purpose, Room};
-use super::{content_of, Defined};
+use super::{Defined, content_of};
 use keyspace::{Cursor, Entry, Keyspace, Setup};
 use search::{Content, Figures, Index};
-use slot::{Slot, SLOTS, SLOTS_IN_A_ROW};
+use slot::{SLOTS, SLOTS_IN_A_ROW, Slot};
 use std::sync::Arc;
 
 /// Keys that the scan lists at once, if a step may take so many bytes.

@@ -134,11 +134,7 @@ impl Room {
         let is_needed = status.has_first_build()
             && status.memory() >= SMALL_BYTES
             && !(status.has_first_scan() && are_large(status.memory(), limit));
-        if is_needed {
-            reserve(limit) + limit / LEAD
-        } else {
-            0
-        }
+        if is_needed { reserve(limit) + limit / LEAD } else { 0 }
     }
 
     pub(super) fn allowance(&self, purpose: Purpose) -> Allowance {

@@ -2,15 +2,15 @@
 
 use super::groups::tally_of;
 use super::{
-    fit, write_labels, Finds, Found, Groups, Round, RowWriter, Rows, Selection, Shown, Wanted, BYTES_A_UNIT,
+    BYTES_A_UNIT, Finds, Found, Groups, Round, RowWriter, Rows, Selection, Shown, Wanted, fit, write_labels,
 };
 use crate::error::CommandError;
 use crate::state::budget::Budget;
 use crate::state::search::{Held, Next, Task};
 use resp::{Protocol, Reply};
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use timeseries::{ByName, Reducer};
 
 /// What a series costs to sort or to write, and each of its values, in units of [`search::STEP`].

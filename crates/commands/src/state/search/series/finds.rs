@@ -8,7 +8,7 @@
 //! A count has four bytes, and so has the length before each of the others. Numbers are little-endian. Only a node that has asked to
 //! reduce gets a `G`. Its series have no rows, and its runs have one value or a tally for each time.
 
-use super::{fit, Groups, Link, Rows, Selection, Wanted};
+use super::{Groups, Link, Rows, Selection, Wanted, fit};
 use crate::error::CommandError;
 use crate::state::budget::Budget;
 use crate::state::search::{Held, Next};

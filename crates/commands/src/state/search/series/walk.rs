@@ -1,12 +1,12 @@
 //! The work of a job: a walk over the labels of its slices, in steps.
 
-use super::{fit, series_of, Finds, Found, Groups, Link, Round, Rows, Selection, Wanted, BYTES_A_UNIT};
+use super::{BYTES_A_UNIT, Finds, Found, Groups, Link, Round, Rows, Selection, Wanted, fit, series_of};
 use crate::error::CommandError;
-use crate::state::search::scope::Sight;
 use crate::state::search::Step;
+use crate::state::search::scope::Sight;
 use datatypes::extension::{Label, Value};
 use keyspace::{Entry, LabelWalk, Walked};
-use slot::{home_of, Slot};
+use slot::{Slot, home_of};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use timeseries::{Sample, Series};
@@ -114,10 +114,10 @@ impl Walk {
             values.iter().map(|value| keyspace.term(name, value)).collect()
         };
         loop {
-            if let Some(how) = selection.reduction() {
-                if !(self.finds.groups.settle(how, budget)? && self.groups.settle(how, budget)?) {
-                    return Ok(false);
-                }
+            if let Some(how) = selection.reduction()
+                && !(self.finds.groups.settle(how, budget)? && self.groups.settle(how, budget)?)
+            {
+                return Ok(false);
             }
             let place =
                 self.place.get_or_insert_with(|| LabelWalk::new(selection.filter.demands().map(terms_of)));

@@ -8,7 +8,7 @@
 //!
 //! The dates are in `nodes.conf.options`.
 
-use super::{directive_of, value_of, DIRECTIVE};
+use super::{DIRECTIVE, directive_of, value_of};
 use crate::control::admin::files_read::FilesRead;
 use crate::control::admin::record_file::RecordFile;
 use config::{Config, Id};

@@ -4,8 +4,8 @@
 //! 2. A link acknowledges for the name that it has told. With another name or lease, the node greets again.
 //! 3. Each acknowledgement of new bytes grants a lease. A successor has no link, and waits for the end of these.
 
-use super::{named, Replication};
-use canary::{is_planted, Bug};
+use super::{Replication, named};
+use canary::{Bug, is_planted};
 use cluster::SyncRole;
 use commands::facts::LinkState;
 use replication::sync::{CopyFacts, Term};

@@ -6,7 +6,7 @@
 //! 2. The base is a hard link to the snapshot only while there is no room for a copy. The node writes into neither of them, but
 //!    an operator may copy a backup onto the snapshot.
 
-use super::files::{aof_directory, AofFiles};
+use super::files::{AofFiles, aof_directory};
 use crate::control::storage::places::{in_directory, path};
 use crate::control::storage::rdb::dump_path;
 use crate::control::storage::temporary;
@@ -15,7 +15,7 @@ use commands::facts::REDIS_VERSION;
 use config::Config;
 use rdb::file::{FileWriter, Origin};
 use replication::ReplicationId;
-use runtime::control::{copy_file, file_length, is_same_file, lacks_room, link_file, remove_file, DataFile};
+use runtime::control::{DataFile, copy_file, file_length, is_same_file, lacks_room, link_file, remove_file};
 use std::io;
 use std::path::{Path, PathBuf};
 

@@ -2,8 +2,8 @@
 
 use super::files::{AofFiles, Failure};
 use aof::{Batch, Record, WritePace};
-use commands::facts::NodeFacts;
 use commands::LatencyEvent;
+use commands::facts::NodeFacts;
 use runtime::clock::{mono_us, unix_ms};
 use runtime::control::remove_file;
 use std::io;

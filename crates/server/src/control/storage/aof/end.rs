@@ -4,7 +4,7 @@
 //! way for a replica with more data, and would delete that data by a full synchronisation. If it were too low, the primary would
 //! make way for a replica with less data, and lose its own.
 
-use aof::frames::{last_offset, last_synced, ID_LINE};
+use aof::frames::{ID_LINE, last_offset, last_synced};
 use aof::{Piece, Reader};
 use runtime::control::DataFile;
 use std::io;
@@ -16,10 +16,10 @@ const TAIL: u64 = 4 << 20;
 /// not safe on the disk, and little more. If a large frame is in the way, it reads the whole file.
 pub fn loadable_offset(file: &DataFile) -> io::Result<Option<u64>> {
     let before = |end: u64| file.read_at(end.saturating_sub(TAIL), end.min(TAIL) as usize);
-    if let Some(synced) = last_synced(&before(file.length())?) {
-        if let Some(offset) = offset_behind(file, synced)?.or(last_offset(&before(synced)?)) {
-            return Ok(Some(offset));
-        }
+    if let Some(synced) = last_synced(&before(file.length())?)
+        && let Some(offset) = offset_behind(file, synced)?.or(last_offset(&before(synced)?))
+    {
+        return Ok(Some(offset));
     }
     // A file of Redis has no offsets, and one of ours begins with one.
     match last_offset(&file.read_at(0, ID_LINE)?) {
@@ -47,7 +47,7 @@ fn offset_behind(file: &DataFile, start: u64) -> io::Result<Option<u64>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use aof::frames::{append, append_id, FRAME_LINE};
+    use aof::frames::{FRAME_LINE, append, append_id};
     use replication::ReplicationId;
 
     #[test]

@@ -13,18 +13,18 @@
 //!    manifest, nobody knows which one is there. In both cases the files are closed: they stay as they are, and can be
 //!    loaded. The AOF begins anew, with the manifest that the disk has then.
 
-use super::base::{temporary_base, AT_START};
+use super::base::{AT_START, temporary_base};
 use super::tail::save_tail;
 use crate::control::storage::places::{in_directory, path};
 use crate::control::storage::watermark::WatermarkFile;
 use aof::manifest::BaseFormat;
-use aof::{frames, Manifest, Survey};
-use canary::{is_planted, Bug};
+use aof::{Manifest, Survey, frames};
+use canary::{Bug, is_planted};
 use config::{Config, Id};
 use replication::ReplicationId;
 use runtime::control::{
-    file_length, make_directory, move_file, read_file, remove_file, rename_file, sync_name, unless_missing,
-    DataFile, Syncer,
+    DataFile, Syncer, file_length, make_directory, move_file, read_file, remove_file, rename_file, sync_name,
+    unless_missing,
 };
 use std::io;
 use std::path::{Path, PathBuf};

@@ -8,7 +8,7 @@
 //! and cut off before anything is appended. Damage anywhere else stops the node, and so does a command that it cannot apply.
 
 use super::files::aof_directory;
-use crate::control::storage::{places::path, Loading};
+use crate::control::storage::{Loading, places::path};
 use aof::{Manifest, Piece, Reader, Survey, TornTail};
 use apply::applier::{Applier, Problem, Step};
 use apply::load::{Facts, Loader};

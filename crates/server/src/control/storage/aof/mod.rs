@@ -18,7 +18,7 @@ mod rewrite;
 mod tail;
 mod writer;
 
-use self::files::{aof_directory, manifest_text, AofFiles};
+use self::files::{AofFiles, aof_directory, manifest_text};
 use super::Storage;
 use crate::control::hub::holds::HeldFor;
 use crate::control::hub::operations::Operation;

@@ -1,6 +1,6 @@
 //! Saves the torn end of an increment beside the file, before it is cut off: `<name>.cut-<offset>`.
 
-use runtime::control::{file_length, remove_file, sync_name, DataFile};
+use runtime::control::{DataFile, file_length, remove_file, sync_name};
 use std::io;
 use std::path::{Path, PathBuf};
 

@@ -8,15 +8,15 @@
 //! the files lie on the log's desk, where cores write by themselves. If that cannot be, a result at light load waits until this task
 //! has something else to do, which saves a wake-up. The fsync of `appendfsync everysec` runs beside the writes (`fsync.rs`).
 
-use super::batch::{write_batch, Written};
+use super::batch::{Written, write_batch};
 use super::files::{AofFiles, Failure};
 use super::fsync::Fsyncs;
 use super::{errno, log_fault};
 use crate::control::log::Promise;
 use crate::control::storage::Storage;
-use aof::group_commit::{GroupCommit, Wait};
 use aof::Batch;
-use canary::{is_planted, Bug};
+use aof::group_commit::{GroupCommit, Wait};
+use canary::{Bug, is_planted};
 use config::{AppendFsync, Id};
 use replication::{AofProgress, Durability};
 use runtime::clock::{mono_us, unix_ms};

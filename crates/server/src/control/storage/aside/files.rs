@@ -19,14 +19,14 @@ use commands::facts::AsideSet;
 use config::Config;
 use runtime::clock::unix_ms;
 use runtime::control::{
-    file_length, free_bytes, link_file, list_files, make_directory, remove_directory, remove_file, sync_name,
-    unless_missing, DataFile,
+    DataFile, file_length, free_bytes, link_file, list_files, make_directory, remove_directory, remove_file,
+    sync_name, unless_missing,
 };
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::Weak;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 const INCOMPLETE: &str = "incomplete";
 const SNAPSHOT: &str = "dump.rdb";

@@ -19,7 +19,7 @@ use commands::facts::{AsideFacts, AsideSet};
 use config::Id;
 use futures_lite::future::or;
 use runtime::clock::{mono_us, unix_ms};
-use runtime::control::{lacks_room, Worker};
+use runtime::control::{Worker, lacks_room};
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::path::PathBuf;
@@ -155,7 +155,9 @@ impl Storage {
             ),
             Err(error) => {
                 self.aside.facts.borrow_mut().failures += 1;
-                tracing::warn!("{ABOUT}. Such writes are lost, because the data cannot be put aside: {error}.");
+                tracing::warn!(
+                    "{ABOUT}. Such writes are lost, because the data cannot be put aside: {error}."
+                );
             }
         }
     }

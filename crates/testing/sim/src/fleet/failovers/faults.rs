@@ -1,10 +1,10 @@
 //! Draws the faults. A round has a few of them, mostly in one shard and seconds apart, so that each meets the recovery from the others.
 
-use super::outages::bound_us;
-use super::site::{Site, Trouble, LASTING};
 use super::Run;
-use crate::fleet::host::BALLAST;
+use super::outages::bound_us;
+use super::site::{LASTING, Site, Trouble};
 use crate::fleet::SECOND_US;
+use crate::fleet::host::BALLAST;
 
 /// How long a supervisor waits after SIGTERM, microseconds.
 const GRACE_US: u64 = 12 * SECOND_US;

@@ -1,11 +1,11 @@
 //! The shards, the replicas and the directives of a cluster. Whatever is not named here has its default.
 
+use crate::fleet::SECOND_US;
 use crate::fleet::host::PORT;
 use crate::fleet::settings::config_of;
-use crate::fleet::SECOND_US;
 use config::Config;
-use runtime::simulated::{HostId, World, ALL_HOSTS};
-use slot::{slot_of, SLOT_COUNT};
+use runtime::simulated::{ALL_HOSTS, HostId, World};
+use slot::{SLOT_COUNT, slot_of};
 use std::ops::Range;
 
 /// The default of `cluster-node-timeout`, seconds.

@@ -163,7 +163,9 @@ fn check_loss(write: &Write, terms: &[Term], crashes_us: &[u64]) -> Result<(), S
     let Some((rival, _)) = rival else { return Ok(()) };
     let how = if term.is_promotion { "is promoted" } else { "serves again" };
     let (leader, bytes, at) = (term.leader, term.copy.len(), seconds(term.began_us));
-    Err(format!("host {leader} {how} with {bytes} bytes at {at}, although host {rival} has the write and reaches the voters in time"))
+    Err(format!(
+        "host {leader} {how} with {bytes} bytes at {at}, although host {rival} has the write and reaches the voters in time"
+    ))
 }
 
 #[cfg(test)]

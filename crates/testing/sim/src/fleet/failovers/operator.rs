@@ -3,10 +3,10 @@
 //!
 //! The operator chooses the node with the highest `master_repl_offset`, and sends it the forced steps until one is accepted.
 
+use super::Run;
 use super::seconds;
 use super::site::Site;
 use super::writers::Write;
-use super::Run;
 use crate::fleet::SECOND_US;
 use crate::model::Answer;
 

@@ -28,10 +28,10 @@ use super::layout::{Layout, Recipe, Shape};
 use super::losses::FAST_LOSS_US;
 use super::site::{Node, Site, Trouble};
 use super::writers::Write;
-use super::{seconds, Run};
-use crate::fleet::{Summary, SECOND_US};
+use super::{Run, seconds};
 use crate::Failure;
-use fault::{Fault, Kind, Victim, IN_TURN_US, REBOOT_US, RESTART_US};
+use crate::fleet::{SECOND_US, Summary};
+use fault::{Fault, IN_TURN_US, Kind, REBOOT_US, RESTART_US, Victim};
 use runtime::simulated::World;
 
 const SHAPES: [Shape; 16] = [

@@ -6,9 +6,9 @@ use super::layout::Layout;
 use super::seconds;
 use crate::fleet::connection::Connection;
 use crate::fleet::host::Host;
-use crate::fleet::{Summary, SECOND_US};
+use crate::fleet::{SECOND_US, Summary};
 use commands::facts::Scale;
-use runtime::control::{read_file, replace_file, Durability};
+use runtime::control::{Durability, read_file, replace_file};
 use runtime::simulated::{Crash, Ending, HostId, World};
 use slot::slot_of;
 use std::collections::{BTreeMap, BTreeSet};
@@ -384,7 +384,7 @@ impl Site {
     pub fn end_due_troubles(&mut self) -> Result<(), String> {
         let now_us = self.now_us();
         for host in 0..self.nodes.len() {
-            while let Some((&trouble, _)) = self.nodes[host].troubles.iter().find(|(_, &us)| us <= now_us) {
+            while let Some((&trouble, _)) = self.nodes[host].troubles.iter().find(|&(_, &us)| us <= now_us) {
                 self.end(host, trouble);
             }
         }

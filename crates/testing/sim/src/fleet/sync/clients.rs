@@ -10,7 +10,7 @@
 //! *era*, so that values stay short.
 
 use crate::fleet::connection::Connection;
-use crate::fleet::host::{moved_to, Host};
+use crate::fleet::host::{Host, moved_to};
 use crate::model::Answer;
 use history_check::{Event, Token, Told};
 use runtime::simulated::World;

@@ -3,11 +3,11 @@
 //! 1. The fsyncs of all nodes overlap: a write takes less time than two in a row, and costs each node one.
 //! 2. Clients that write again as soon as they have their replies share one fsync on each node, also if they begin apart.
 
+use crate::Failure;
 use crate::fleet::connection::Connection;
 use crate::fleet::settings::SyncCommit;
-use crate::fleet::{Fleet, Summary, SECOND_US};
+use crate::fleet::{Fleet, SECOND_US, Summary};
 use crate::model::Answer;
-use crate::Failure;
 
 /// How long an fsync takes, microseconds. That is well above the delays of the network and of preempted threads.
 const FSYNC_US: u64 = 8_000;

@@ -1,7 +1,7 @@
 //! The plots in which slots move, or are claimed.
 
-use super::plots::{Pair, BOTH_WAYS, RUSH_US};
-use crate::fleet::atomic_moves::{Side, STEPS};
+use super::plots::{BOTH_WAYS, Pair, RUSH_US};
+use crate::fleet::atomic_moves::{STEPS, Side};
 use crate::fleet::host::{Host, PORT};
 use crate::fleet::{Fleet, SECOND_US};
 use migration::State;

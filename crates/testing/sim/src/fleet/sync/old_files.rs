@@ -1,8 +1,8 @@
 //! The plots in which a primary comes back with less than it has acknowledged: its files are old, cut or damaged.
 
-use super::plots::{Pair, BOTH_WAYS, RUSH_US};
+use super::plots::{BOTH_WAYS, Pair, RUSH_US};
 use crate::fleet::{Fleet, SECOND_US};
-use runtime::control::{list_files, read_file, remove_file, DataFile};
+use runtime::control::{DataFile, list_files, read_file, remove_file};
 use runtime::simulated::Crash;
 use std::path::PathBuf;
 

@@ -10,14 +10,14 @@
 
 use super::clients::Clients;
 use super::plots::BOTH_WAYS;
-use crate::fleet::connection::Connection;
-use crate::fleet::host::{Host, BALLAST};
-use crate::fleet::settings::{SyncCommit, NODE_TIMEOUT_MS};
-use crate::fleet::{Fleet, Summary, RECOVERY_US, SECOND_US};
-use crate::model::Answer;
 use crate::Failure;
+use crate::fleet::connection::Connection;
+use crate::fleet::host::{BALLAST, Host};
+use crate::fleet::settings::{NODE_TIMEOUT_MS, SyncCommit};
+use crate::fleet::{Fleet, RECOVERY_US, SECOND_US, Summary};
+use crate::model::Answer;
 use runtime::simulated::Crash;
-use slot::{SLOTS, SLOT_COUNT};
+use slot::{SLOT_COUNT, SLOTS};
 
 /// The shards, the replicas of each, and whether there is a witness.
 const LAYOUTS: [(usize, usize, bool); 5] =
@@ -87,11 +87,7 @@ impl Fleet {
             self.recover()?;
         }
         self.summary.failovers = self.votes.won();
-        if self.has_sync_commit() {
-            self.replicas_are_equal()
-        } else {
-            self.final_checks()
-        }
+        if self.has_sync_commit() { self.replicas_are_equal() } else { self.final_checks() }
     }
 
     fn has_sync_commit(&self) -> bool {
@@ -121,11 +117,7 @@ impl Fleet {
             self.pass(SECOND_US / 2)?;
             self.start_all();
         }
-        if self.has_sync_commit() {
-            self.audit()
-        } else {
-            Ok(())
-        }
+        if self.has_sync_commit() { self.audit() } else { Ok(()) }
     }
 
     /// Lets nodes end and return whose SHUTDOWN has outlasted the faults. Such a node closes its clients, and gives up its role.

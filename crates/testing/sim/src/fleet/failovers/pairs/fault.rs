@@ -1,9 +1,9 @@
 //! The faults of a pair: what happens, and to which nodes.
 
-use crate::fleet::failovers::site::{Site, Trouble, LASTING};
+use crate::fleet::SECOND_US;
+use crate::fleet::failovers::site::{LASTING, Site, Trouble};
 use crate::fleet::failovers::{Run, TICK_US};
 use crate::fleet::host::{BALLAST, PORT};
-use crate::fleet::SECOND_US;
 use crate::model::Answer;
 use runtime::simulated::HostId;
 use std::fmt;

@@ -4,10 +4,10 @@
 //! 2. The replica leaves the in-sync set long before it would for its silence.
 
 use super::{Pair, RUSH_US};
+use crate::fleet::Fleet;
 use crate::fleet::connection::Connection;
 use crate::fleet::host::BALLAST;
 use crate::fleet::settings::NODE_TIMEOUT_MS;
-use crate::fleet::Fleet;
 use crate::model::Answer;
 use runtime::simulated::Crash;
 

@@ -42,7 +42,7 @@ impl Fleet {
             Some(host) if are_all_sick => return Err(format!("host {host} takes over with a sick disk")),
             Some(host) => self.aim(host, true)?,
             None if !are_all_sick && has_votes => {
-                return Err(format!("host {leader} keeps its slots with a sick disk"))
+                return Err(format!("host {leader} keeps its slots with a sick disk"));
             }
             None => {}
         }
