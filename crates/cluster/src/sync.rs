@@ -236,7 +236,8 @@ impl SyncCommit {
         }
         let is_offered = report.offered.is_some() && report.offered != self.report.offered;
         self.report = report;
-        self.review_replicas();
+        // The next tick takes in the slow replicas that are needed.
+        self.review_replicas(0);
         is_offered
     }
 
@@ -300,7 +301,7 @@ impl SyncCommit {
         if let Some(leader) = self.leader_mut() {
             leader.handle_tick(&primaries, is_covered);
         }
-        self.review_replicas();
+        self.review_replicas(cx.settings.min_sync_replicas);
         if cx.ticks.is_multiple_of(REPEAT) {
             self.ask_voters(cx);
             self.ask_for_consent(cx);
@@ -338,10 +339,10 @@ impl SyncCommit {
         self.review_status(cx, has_open_moves);
     }
 
-    fn review_replicas(&mut self) {
+    fn review_replicas(&mut self, min: usize) {
         let version = self.next_version();
         if let Some(Shard { part: Part::Leader(leader), .. }) = &mut self.shard {
-            leader.handle_report(&self.report, version);
+            leader.handle_report(&self.report, min, version);
         }
     }
 

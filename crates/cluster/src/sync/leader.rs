@@ -109,8 +109,9 @@ impl Leader {
             .count()
     }
 
-    /// Takes the progress of the replicas, and awaits those that are near. `version` is that of the next orders.
-    pub fn handle_report(&mut self, report: &SyncReport, version: u64) {
+    /// Takes the progress of the replicas, and awaits those that are near. Slow ones are enough while fewer than `min` follow.
+    /// `version` is that of the next orders.
+    pub fn handle_report(&mut self, report: &SyncReport, min: usize, version: u64) {
         if report.version < self.since {
             return;
         }
@@ -122,10 +123,10 @@ impl Leader {
                 continue;
             }
             self.awaited.iter_mut().for_each(|copy| copy.is_replaced |= copy.member.node == member.node);
-            let has_room = self.awaited.iter().filter(|copy| !copy.is_missing()).count() + 1 < MAX_MEMBERS;
+            let present = self.awaited.iter().filter(|copy| !copy.is_missing()).count();
             let is_near = progress == Progress::Near || is_planted(Bug::JoinsBehind);
-            if is_near
-                && has_room
+            if (is_near || progress == Progress::Slow && present < min)
+                && present + 1 < MAX_MEMBERS
                 && self.awaited.len() < 2 * MAX_MEMBERS
                 && !self.leaving.contains_key(&member.node)
                 && !self.stopping.contains(&member.node)
@@ -276,6 +277,7 @@ mod tests {
     fn report(leader: &mut Leader, version: u64, replicas: &[(Member, Progress)]) {
         leader.handle_report(
             &SyncReport { version, replicas: replicas.to_vec(), ..SyncReport::default() },
+            1,
             version + 1,
         );
     }
@@ -285,6 +287,15 @@ mod tests {
         let next = leader.next_record(&leader.settled, min);
         leader.settle(Record { ballot: ballot(next.ballot.number + 1, 'a'), ..next }, 3);
         leader.settled.clone()
+    }
+
+    #[test]
+    fn a_slow_replica_joins_only_if_clients_are_refused_without_it() {
+        let (mut leader, b, c) = (leader("ab"), member('b'), member('c'));
+        report(&mut leader, 1, &[(b, Progress::InSync), (c, Progress::Slow)]);
+        assert_eq!(leader.awaited(), [b]);
+        report(&mut leader, 1, &[(b, Progress::Lagging), (c, Progress::Slow)]);
+        assert_eq!(leader.awaited(), [b, c]);
     }
 
     fn primaries(answering: &str, silent: &str) -> Vec<Primary> {

@@ -92,6 +92,8 @@ pub struct SyncReport {
 pub enum Progress {
     /// The copy is not awaited, and would make replies wait for long.
     Behind,
+    /// The copy is not awaited, and answers within half a node timeout. Waiting for it is better than refusing clients.
+    Slow,
     /// The copy has nearly caught up and may be awaited. Or it is awaited, and neither of the next two holds.
     Near,
     /// The copy is awaited, and has acknowledged all that the stream had when the shell began to await it.

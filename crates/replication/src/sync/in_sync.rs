@@ -38,6 +38,8 @@ pub struct Timing {
 pub enum Progress {
     /// The copy is not awaited, and would make replies wait for long.
     Behind,
+    /// The copy is not awaited, and answers within half a node timeout.
+    Slow,
     /// The copy may be awaited, or is awaited and not in sync yet.
     Near,
     /// The copy is awaited, and may be a member.
@@ -66,8 +68,8 @@ struct Replica<C> {
     joins_at: Option<u64>,
     /// An offset that it has to acknowledge, and since when.
     lacks: Option<(u64, u64)>,
-    /// Whether it has acknowledged the last such offset soon.
-    was_quick: bool,
+    /// Whether it has acknowledged such an offset on its link.
+    has_answered: bool,
     /// How long its last acknowledgements of such offsets have taken.
     answers_us: [u64; 3],
     lease_until_us: u64,
@@ -134,9 +136,10 @@ impl<C: Clone + Eq> InSync<C> {
     pub fn progress(&self, now_us: u64) -> impl Iterator<Item = (C, Progress)> + '_ {
         self.copies.iter().map(move |copy| {
             let has_joined = |at| copy.holds >= at || is_planted(Bug::JoinsBehind);
-            let is_near = copy.was_quick && copy.lag_us(now_us) <= self.near_us();
+            let answers_in = |us| copy.has_answered && copy.answers_us[2].max(copy.lag_us(now_us)) <= us;
             let progress = match copy.joins_at {
-                None if is_near || is_planted(Bug::JoinsBehind) => Progress::Near,
+                None if answers_in(self.near_us()) || is_planted(Bug::JoinsBehind) => Progress::Near,
+                None if answers_in(self.timing.timeout_us / 2) => Progress::Slow,
                 None => Progress::Behind,
                 Some(_) if copy.lag_us(now_us) > self.timing.timeout_us / 2 => Progress::Lagging,
                 Some(at) if self.has_begun() && has_joined(at) => Progress::InSync,
@@ -207,7 +210,7 @@ impl<C: Clone + Eq> InSync<C> {
     /// Notes that the link with this number has ended.
     pub fn handle_link_lost(&mut self, link: u64, now_us: u64) {
         for copy in self.copies.iter_mut().filter(|copy| copy.link == Some(link)) {
-            (copy.link, copy.was_quick) = (None, false);
+            (copy.link, copy.has_answered) = (None, false);
             copy.lacks.get_or_insert((self.end.offset, now_us));
         }
         self.copies.retain(Replica::is_needed);
@@ -216,7 +219,7 @@ impl<C: Clone + Eq> InSync<C> {
     /// Notes that the copy of a link holds the stream up to an offset, and grants a lease of this length. Returns whether that may
     /// have made it near or in sync.
     pub fn handle_held(&mut self, link: u64, offset: u64, lease_us: u64, now_us: u64) -> bool {
-        let (end, near_us) = (self.end.offset, self.near_us());
+        let end = self.end.offset;
         let lease_us = lease_us.min(self.timing.lease_us);
         let at_us = self.mark_at(offset).and_then(|mark| mark.at_us).filter(|_| lease_us > 0);
         let copy = self.copies.iter_mut().find(|copy| copy.link == Some(link));
@@ -226,9 +229,8 @@ impl<C: Clone + Eq> InSync<C> {
         copy.lease_until_us =
             copy.lease_until_us.max(at_us.map_or(0, |at_us| at_us.saturating_add(lease_us)));
         if copy.lacks.is_some_and(|(lacked, _)| offset >= lacked) {
-            let took_us = copy.lag_us(now_us);
-            copy.was_quick = took_us <= near_us;
-            copy.answers_us = [copy.answers_us[1], copy.answers_us[2], took_us];
+            copy.has_answered = true;
+            copy.answers_us = [copy.answers_us[1], copy.answers_us[2], copy.lag_us(now_us)];
             copy.lacks = (offset < end).then_some((end, now_us));
         }
         !was_in_sync
@@ -284,7 +286,7 @@ impl<C: Clone + Eq> InSync<C> {
                 holds: 0,
                 joins_at: None,
                 lacks: Some((self.end.offset, now_us)),
-                was_quick: false,
+                has_answered: false,
                 answers_us: [0; 3],
                 lease_until_us: 0,
             });
@@ -305,7 +307,7 @@ impl<C> Replica<C> {
 
 #[cfg(test)]
 mod tests {
-    use super::Progress::{Behind, InSync as Synced, Lagging, Near};
+    use super::Progress::{Behind, InSync as Synced, Lagging, Near, Slow};
     use super::*;
 
     const TIMING: Timing = Timing { lease_us: 300, timeout_us: 800 };
@@ -414,10 +416,10 @@ mod tests {
         term.handle_link(&1, 1, 0);
         grow(&mut term, 11, 0, 150);
         term.handle_held(1, 100, 300, 200);
-        assert_eq!(progress(&term, 200), [Behind]);
+        assert_eq!(progress(&term, 200), [Slow]);
         grow(&mut term, 12, 0, 210);
         assert!(term.handle_held(1, 110, 300, 220));
-        assert_eq!([progress(&term, 220), progress(&term, 321)], [[Near], [Behind]]);
+        assert_eq!([220, 321, 621].map(|now_us| progress(&term, now_us)), [[Near], [Slow], [Behind]]);
         term.set_awaited(&[1], 230);
         assert_eq!(progress(&term, 230), [Near]);
         term.handle_held(1, 120, 300, 240);

@@ -96,6 +96,7 @@ impl Replication {
         let Some(version) = self.sync.borrow().orders.as_ref().map(|orders| orders.version) else { return };
         let told = |(member, progress)| match progress {
             sync::Progress::Behind => (member, Progress::Behind),
+            sync::Progress::Slow => (member, Progress::Slow),
             sync::Progress::Near => (member, Progress::Near),
             sync::Progress::InSync => (member, Progress::InSync),
             sync::Progress::Lagging => (member, Progress::Lagging),

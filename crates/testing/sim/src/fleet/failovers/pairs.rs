@@ -8,7 +8,7 @@
 //!
 //! 1. If a majority of the voters runs, and each shard has a running node that can know that it has all writes, all shards serve.
 //!    Without sync commit, a former primary with data is enough. A node with a full disk votes and holds a copy, but each shard needs
-//!    one working disk, and the copies that `min-sync-replicas` asks for.
+//!    one working disk. With `min-sync-replicas 1` it needs two, whose fsyncs take half a node timeout at most.
 //! 2. An orderly stop ends no worse than `kill -9` at the same moment: it leaves no shard down, and loses no earlier write, unless
 //!    the kill does. A shard may stay down if it keeps writes that the kill loses. With sync commit, it may also if the nodes that
 //!    run lack an acknowledged write.
@@ -17,7 +17,8 @@
 //!    write is ever lost, and no operator is needed. The exception is a power loss of all members without `appendfsync always`.
 //! 4. An operator forces a shard to serve that is down while one of its nodes loads, or after such a power loss. That loses no write
 //!    which a running or a loading node has (`operator.rs`).
-//! 5. When the last passing trouble is over, the shards need few elections, however slow the disks are.
+//! 5. When the last passing trouble is over, the shards need few elections, however slow the disks of the replicas are. If all disks
+//!    are slow, each primary tries to hand over, and those attempts cannot be told from elections.
 //! 6. A node becomes a member only when a restart would find its copy (`site.rs`).
 //!
 //! Nodes with the same part get the same faults, so only one of them is tried.
@@ -330,12 +331,13 @@ fn await_service(run: &mut Run, shape: Shape) -> Result<bool, String> {
         }
     };
     let elections = run.site.epoch().saturating_sub(epoch);
+    let counts_elections = run.site.layout.is_founded() && !run.site.nodes.iter().all(Node::has_slow_fsyncs);
     let at = seconds(run.site.now_us());
     match serves(run) {
         false if has_voters(run) && has_nodes(run) && each_shard_has(run, is_enough) => {
             Err(format!("the cluster has its data, and is still down at {at}"))
         }
-        true if run.site.layout.is_founded() && elections >= shape.shards as u64 + SPARE_ELECTIONS => {
+        true if counts_elections && elections >= shape.shards as u64 + SPARE_ELECTIONS => {
             Err(format!("the cluster needs {elections} elections, and serves at {at}"))
         }
         serves => Ok(serves),
@@ -346,10 +348,10 @@ fn await_service(run: &mut Run, shape: Shape) -> Result<bool, String> {
 fn can_take_writes(site: &Site, shard: usize, is_up: impl Fn(&Node) -> bool) -> bool {
     let up = || site.members(shard).filter(|&host| is_up(&site.nodes[host]));
     let has_disk = |host: &usize| !site.nodes[*host].has_sick_disk();
-    let copies = up().filter(|host| has_disk(host) || site.may_lead(*host)).count();
-    up().any(|host| has_disk(&host))
-        && copies >= site.layout.fewest_copies()
-        && !site.has_lost_all_members(shard)
+    let fewest = site.layout.fewest_copies();
+    let is_quick =
+        |&host: &usize| fewest == 1 || !site.nodes[host].fsyncs_take_over(site.layout.node_timeout_us / 2);
+    up().filter(has_disk).filter(is_quick).count() >= fewest && !site.has_lost_all_members(shard)
 }
 
 /// Waits until the passing troubles are over. The operator of rule 4 acts once meanwhile, when nothing but loads is going to end.

@@ -76,6 +76,8 @@ pub(super) struct Node {
     pub has_synced: bool,
     /// The troubles of the host, each with the time of its end.
     troubles: BTreeMap<Trouble, u64>,
+    /// Whether the node is down after an orderly stop, which has fsynced its files.
+    has_stopped: bool,
     /// Whether the node had no slots when it was seen last.
     was_replica: bool,
     /// Whether this process has led its shard.
@@ -105,6 +107,11 @@ impl Node {
 
     pub fn has_slow_fsyncs(&self) -> bool {
         self.has(|it| matches!(it, Trouble::SlowFsyncs(_)))
+    }
+
+    /// Returns whether an fsync takes longer than so many microseconds.
+    pub fn fsyncs_take_over(&self, most_us: u64) -> bool {
+        self.has(|it| matches!(it, Trouble::SlowFsyncs(us) if us > most_us))
     }
 
     pub fn has_sick_disk(&self) -> bool {
@@ -174,6 +181,7 @@ impl Site {
                 crashes_us: Vec::new(),
                 has_synced: false,
                 troubles: BTreeMap::new(),
+                has_stopped: false,
                 was_replica: number != shard || layout.newcomers.contains(&number),
                 has_led: false,
                 routing_version: 0,
@@ -416,7 +424,7 @@ impl Site {
     }
 
     fn crash(&mut self, host: usize, how: Crash) {
-        if how == Crash::PowerLoss && !self.layout.fsyncs_always() {
+        if how == Crash::PowerLoss && !self.layout.fsyncs_always() && !self.nodes[host].has_stopped {
             let node = &self.nodes[host].host;
             let members = self.records.iter().flat_map(|record| &record.members);
             let listed = members.filter(|it| it.node.to_string() == node.name).map(|it| it.copy);
@@ -442,7 +450,7 @@ impl Site {
             let config = |cores| self.layout.config(HostId(host), cores, loads_slowly);
             let started = node.host.start_with(&self.world, config, Scale::default());
             let cores = started.map_err(|why| format!("the node cannot start: {why} (host {host})"))?;
-            node.joined_us = self.world.now_us();
+            (node.joined_us, node.has_stopped) = (self.world.now_us(), false);
             self.summary.starts_with_cores += u64::from(cores > 1);
             self.disturb(host, format!("starts with {cores} cores"));
         }
@@ -500,6 +508,7 @@ impl Site {
         if !node.host.has_met_disk_fault(world) && !node.has(|it| it == Trouble::Stopping) {
             return Err(format!("a node whose disk works gives up: {why} (host {host})"));
         }
+        node.has_stopped = !node.host.has_met_disk_fault(world);
         self.log(host, format!("stops: {why}"));
         self.begin(host, Trouble::Killed, self.world.random_below(2 * SECOND_US));
         Ok(None)
