@@ -696,12 +696,12 @@ mod canary {
 
     #[test]
     fn a_former_primary_that_erases_its_successor_is_noticed() {
-        assert_found_in_pairs(Bug::ReplacedPrimaryStands, 25, "Crash of Replica", "a write is erased");
+        assert_found_in_pairs(Bug::ReplacedPrimaryStands, 29, "Crash of Replica", "a write is erased");
     }
 
     #[test]
     fn a_late_claim_that_erases_a_restarted_primary_is_noticed() {
-        assert_found_in_pairs(Bug::SilentWinnerStays, 25, "Pause of Replica", "a write is erased");
+        assert_found_in_pairs(Bug::SilentWinnerStays, 29, "Pause of Replica", "a write is erased");
     }
 
     #[test]
