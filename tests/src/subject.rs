@@ -21,9 +21,10 @@ pub(crate) fn path() -> PathBuf {
 
 /// Builds the server with the profile of this program, and into its folder.
 fn build() -> Result<PathBuf, String> {
-    // This program is target/<profile>/deps/<test> or target/<profile>/<program>.
+    // This program is target/<profile>/build/<package>/<hash>/out/<test> or target/<profile>/<program>.
     let own = env::current_exe().expect("a running program has a path");
-    let folder = own.ancestors().skip(1).find(|folder| !folder.ends_with("deps")).expect("it is in a folder");
+    let folder = own.ancestors().nth(if own.parent().is_some_and(|it| it.ends_with("out")) { 5 } else { 1 });
+    let folder = folder.expect("it is in the folder of a profile");
     let profile = folder.file_name().filter(|name| *name != "debug").unwrap_or("dev".as_ref());
     let mut cargo = Command::new(env!("CARGO"));
     // Without a test in the same build, some dependencies would get other features, and be built again.
