@@ -122,6 +122,8 @@ fn the_pops_of_a_client_that_leaves_go_back_on_all_copies() {
     leave(&primary, held(&primary, primary.client(), "LPOP a; LPOP b; LPOP c; LPOP d; LPOP a; LPOP b"));
     let [first, second, third] = [(); 3].map(|()| held(&primary, primary.client(), "RPOP q 2"));
     [first, third, second].into_iter().for_each(|worker| leave(&primary, worker));
+    // An element that goes back again passes those that were back before its second pop.
+    leave(&primary, held(&primary, primary.client(), "RPOP q"));
     thaw(replica.pid());
 
     let reads = lists.map(|list| (format!("LRANGE {list} 0 -1"), "1 2"));

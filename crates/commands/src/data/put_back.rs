@@ -5,7 +5,7 @@
 //! 1. A pop is kept if its reply is wanted and nothing else depends on it: not in a script, and not in a transaction with other writes.
 //! 2. Nothing goes back into a key of another type, or into a database that has been flushed or swapped.
 //! 3. A key that is gone comes back with the expiry that it had at the pop, unless that has passed.
-//! 4. An element goes to its end of a list, but behind the elements of earlier pops that have gone back there.
+//! 4. An element goes to its end of a list, but behind the elements of earlier pops that have gone back there since its own pop.
 
 use crate::error::CommandError;
 use crate::framework::{Event, Exec};
@@ -41,14 +41,16 @@ impl Exec<'_> {
         let Some(entry) = self.keys.peek(key).filter(|entry| entry.value_type() == wanted) else {
             return false;
         };
-        // The time orders the pops of a slot that changes its core.
-        let number = (self.effects.last_pop + 1).max(self.now.unix_us.saturating_mul(1024));
-        self.effects.last_pop = number;
         let (db, expiry) = (session.db, entry.expiry());
-        session
-            .pops
-            .begin(Pop { source, db, expiry, flushes: self.facts.node.flushes.of(db), number }, key.bytes);
+        let (flushes, number) = (self.facts.node.flushes.of(db), self.number_pop());
+        self.session.pops.begin(Pop { source, db, expiry, flushes, number }, key.bytes);
         true
+    }
+
+    /// Returns the next number for a pop or a put-back. The time orders those of a slot that changes its core.
+    fn number_pop(&mut self) -> u64 {
+        self.effects.last_pop = (self.effects.last_pop + 1).max(self.now.unix_us.saturating_mul(1024));
+        self.effects.last_pop
     }
 }
 
@@ -57,8 +59,9 @@ impl Exec<'_> {
 struct Returned {
     /// The hash of the database, the key and the end.
     list: u64,
-    /// The number of its pop.
+    /// The number of its pop, and that of its put-back.
     number: u64,
+    returned_at: u64,
     element: u64,
 }
 
@@ -70,18 +73,24 @@ impl ReturnedElements {
     /// Notes the elements of a pop, the outermost first. Returns how many of the elements at the end of the list stay in front.
     fn place<'a>(
         &mut self,
-        (list, number): (u64, u64),
+        (list, number, returned_at): (u64, u64, u64),
         elements: impl Iterator<Item = &'a [u8]>,
         outermost: impl Iterator<Item = u64>,
     ) -> usize {
-        let mut earlier: Vec<_> = self.0.iter().filter(|it| it.list == list && it.number < number).collect();
+        let was_out = |it: &&Returned| it.list == list && it.number < number && number < it.returned_at;
+        let mut earlier: Vec<_> = self.0.iter().filter(was_out).collect();
         earlier.sort_by_key(|it| it.number);
         let earlier: Vec<u64> = earlier.iter().map(|it| it.element).collect();
         let outermost: Vec<u64> = outermost.take(earlier.len()).collect();
         // Any of them may have been popped again.
         let mut rest = earlier.iter();
         let in_front = outermost.iter().take_while(|element| rest.any(|it| it == *element)).count();
-        self.0.extend(elements.take(REMEMBERED).map(|it| Returned { list, number, element: hash_of(it) }));
+        self.0.extend(elements.take(REMEMBERED).map(|it| Returned {
+            list,
+            number,
+            returned_at,
+            element: hash_of(it),
+        }));
         self.0.drain(..self.0.len().saturating_sub(REMEMBERED));
         in_front
     }
@@ -135,6 +144,7 @@ fn push_in_order(
     (end, number): (End, u64),
     returned: &mut ReturnedElements,
 ) -> Result<bool, CommandError> {
+    let returned_at = cx.number_pop();
     let (key, limits) = (cx.key(args, 1), &cx.limits.list);
     let (name, elements) = (hash_of((cx.session.db, key.bytes, end == End::Front)), 2..args.len());
     let mut list = cx.keys.edit::<List>(&key)?;
@@ -142,7 +152,8 @@ fn push_in_order(
     let first = if end == End::Front { 0 } else { len.saturating_sub(1) };
     let outermost = || list.as_ref().iter_from(first, end.opposite());
     let hashes = outermost().map(|element| hash_of(&*element.item().to_bytes()));
-    let count = returned.place((name, number), elements.clone().rev().map(|at| args.get(at)), hashes);
+    let count =
+        returned.place((name, number, returned_at), elements.clone().rev().map(|at| args.get(at)), hashes);
     if count == 0 {
         return Ok(false);
     }
