@@ -104,7 +104,8 @@ fn without_sync_commit_a_primary_that_loads_its_aof_keeps_its_place_until_it_is_
     [&voter, &replica].into_iter().for_each(|server| await_news_of_load(server, &ids[0]));
     let words = "is loading its data";
     assert_refused(&replica, &["CLUSTER FAILOVER FORCE", "CLUSTER FAILOVER TAKEOVER"], words);
-    assert_refused(&voter, &[&format!("CLUSTER FORGET {}", ids[0]), "CLUSTER DELSLOTS 0"], words);
+    let (forget, give) = (format!("CLUSTER FORGET {}", ids[0]), format!("CLUSTER SETSLOT 0 NODE {}", ids[1]));
+    assert_refused(&voter, &[&forget, &give, "CLUSTER DELSLOTS 0"], words);
     // A node that has ended later than the primary is suspected after the node timeout, and the primary is not.
     let other = other.crash();
     let is_suspected = |id: &str| line_of(&voter, id).is_ok_and(|line| line.is("fail?") || line.is("fail"));

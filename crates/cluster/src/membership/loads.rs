@@ -107,6 +107,12 @@ impl View<'_> {
         let loader = self.others().find(|(_, node)| node.shard == shard && self.loads(node));
         loader.map_or(Ok(()), |(_, node)| Err(ClusterError::NodeLoads(node.id)))
     }
+
+    /// Checks that an operator may give a slot of this node to another. If it answers, it has moved the keys, whatever its replicas do.
+    pub fn may_take_slots(&self, owner: NodeKey) -> Result<(), ClusterError> {
+        let node = &self.nodes[owner];
+        if self.answers(owner) && !self.loads(node) { Ok(()) } else { self.may_give_up(node.shard) }
+    }
 }
 
 impl Cluster {

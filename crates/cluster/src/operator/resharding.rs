@@ -91,6 +91,9 @@ impl Cluster {
         if was_mine && key != self.myself && keys > 0 {
             return Err(ClusterError::SlotHasKeys(slot.get()));
         }
+        if let Some(owner) = self.slots.owner(slot).filter(|&owner| owner != key && !was_mine) {
+            self.view().may_take_slots(owner)?;
+        }
         let is_open =
             self.slots.migrating_to.contains_key(&slot) || self.slots.importing_from.contains_key(&slot);
         if self.slots.owner(slot) == Some(key) && !is_open && !self.slots.not_claimed().contains(slot) {
