@@ -94,7 +94,12 @@ impl Outages {
         let leaders = &mut self.shards[shard].leaders;
         let has_given_way = leaders.windows(2).any(|pair| pair[0].0 == host && pair[1].1 > site.disturbed_us);
         leaders.push((host, site.now_us()));
-        match has_given_way && site.members(shard).all(|member| site.nodes[member].has_sick_disk()) {
+        // A node that has handed over in order to stop, and then could not, has not fled from its disk.
+        let was_stopped = site.nodes[host].has(|it| it == Trouble::Stopping);
+        match has_given_way
+            && !was_stopped
+            && site.members(shard).all(|member| site.nodes[member].has_sick_disk())
+        {
             true => {
                 Err(format!("roles bounce: host {host} leads again, and all disks of shard {shard} are sick"))
             }
