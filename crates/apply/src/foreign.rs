@@ -50,7 +50,7 @@ impl Filter {
 
     /// Notes the code of a library in the replica's snapshot.
     pub fn note_library(&mut self, code: &[u8]) {
-        self.has_library_of_valkey |= abilities::needs_valkey(code);
+        self.has_library_of_valkey |= script::needs_valkey(code);
     }
 
     /// Notes values in the replica's snapshot.

@@ -46,6 +46,7 @@ mod api;
 mod bounded;
 mod byte_code;
 mod desk;
+mod dialect;
 mod failure;
 mod fiber;
 mod functions;
@@ -62,6 +63,7 @@ mod state;
 mod wish;
 
 pub use self::sha1::Sha;
+pub use dialect::needs_valkey;
 pub use functions::{FunctionFacts, Library};
 pub use header::Flags;
 pub use interpreter::{Server, Setup};

@@ -9,6 +9,7 @@ use rdb::file::{ARRAYS, FIELD_EXPIRY, PRODUCERS, read_functions};
 use rdb::read::Reader;
 use rdb::{FIRST_VALKEY_VERSION, ModuleId, Newer, kind};
 use resp::{Args, Response, parse_integer};
+use script::needs_valkey;
 use std::fmt;
 
 /// The formats of further types, each with a command of the servers that read it. Only Ringslot reads the others.
@@ -60,7 +61,7 @@ impl fmt::Display for Lack {
             Lack::Payload(version) => write!(f, "RESTORE of RDB version {version}"),
             Lack::FieldExpiry => f.write_str("the expiry of hash fields"),
             Lack::Database(number) => write!(f, "database {number}"),
-            Lack::LibraryOfValkey => f.write_str("server.register_function"),
+            Lack::LibraryOfValkey => f.write_str("the global server in libraries"),
         }
     }
 }
@@ -84,12 +85,6 @@ fn is_needed(row: &Command) -> bool {
 /// Returns the commands about which a replica is asked, with their indexes.
 fn asked() -> impl Iterator<Item = (usize, &'static Command)> {
     Table::standard().rows().enumerate().filter(|(_, row)| is_needed(row) || row.name == OF_RDB_11)
-}
-
-/// Returns whether Redis refuses the code of a library.
-pub(super) fn needs_valkey(code: &[u8]) -> bool {
-    let call = b"server.register_function";
-    code.windows(call.len()).any(|window| window == call)
 }
 
 fn require(is_known: bool, lack: Lack) -> Result<(), Lack> {

@@ -291,9 +291,10 @@ mod tests {
             command.resize(command.len().max(row.arity.unsigned_abs().into()), "1");
             matches!(of_command(OwnedBatch::of(&command).args(0)), Meaning::Unknown)
         };
-        // A node sends the effects of these, and never the commands.
+        // A node sends the effects of these, or their subcommands.
         let is_sent = |row: &&Command| {
-            !matches!(row.run, Run::Script(_)) && !["migrate", "xreadgroup"].contains(&row.name)
+            !matches!(row.run, Run::Script(_) | Run::Container)
+                && !["migrate", "xreadgroup"].contains(&row.name)
         };
         let unknown = Table::standard().rows().filter(is_sent).filter(is_unknown);
         assert_eq!(Vec::from_iter(unknown.map(|row| row.name)), [""; 0]);
