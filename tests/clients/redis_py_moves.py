@@ -42,6 +42,8 @@ def work(client: RedisCluster, seed: int, stop: threading.Event) -> None:
 def main() -> None:
     nodes = [Redis(host=node.host, port=node.port) for node in connect().get_primaries()]
     names = [node.execute_command("CLUSTER", "MYID").decode() for node in nodes]
+    # A node that has just got its first slots is named by MOVED.
+    time.sleep(3)
     before, stop = count_redirections(nodes), threading.Event()
     threads = [threading.Thread(target=work, args=(connect(), seed, stop)) for seed in range(CLIENTS)]
     for thread in threads:

@@ -12,8 +12,11 @@
 //! 2. A notice tells of no slot that has meanwhile gone elsewhere.
 //! 3. No two notices have the same number, whichever node makes them: a number has the time in seconds and the node's
 //!    [tag](tag_of).
+//! 4. A node that has just got its first slots may be unknown to clients, and redis-py fails at an ASK to such a node. So slots that have
+//!    gone there are not [given lately](Notices::given_lately).
 
 use crate::NodeId;
+use crate::machine::TICK_MS;
 use crate::moves::exports::Exports;
 use crate::output::Output;
 use crate::ownership::routing::{RoutingMap, RoutingNode, UNASSIGNED};
@@ -29,6 +32,8 @@ const VERSION: u8 = 1;
 const GATHERED_MS: u64 = 1_000;
 /// How long clients have to fetch the new map after a notice, milliseconds.
 const FETCHED_MS: u64 = 2_000;
+/// For how many ticks rule 4 holds: until clients have had a notice, and the time to fetch the map.
+const NEWCOMER_TICKS: u64 = (GATHERED_MS + FETCHED_MS) / TICK_MS;
 /// Bits of a node's tag in the number of a notice. A number has less than 53 bits, which every client can read.
 const TAG_BITS: u32 = 21;
 
@@ -61,6 +66,8 @@ pub(crate) struct Notices {
     over: Moves,
     /// Slots of which clients have just been told, and until when they may not have fetched the new map, unix milliseconds.
     told: VecDeque<(u64, SlotSet)>,
+    /// The nodes of rule 4, each with the ticks for which it still holds.
+    newcomers: BTreeMap<NodeId, u64>,
     /// The second in the last notice's number.
     last_second: u64,
 }
@@ -149,6 +156,12 @@ fn tag_of(myself: NodeId, all: impl Iterator<Item = NodeId>) -> u64 {
     unreachable!("this node is among them")
 }
 
+/// Returns the nodes that have slots.
+fn owners_of(map: &RoutingMap) -> BTreeSet<NodeId> {
+    let owners = map.owners.chunk_by(PartialEq::eq).map(|run| run[0]).filter(|&node| node != UNASSIGNED);
+    owners.map(|node| map.nodes[usize::from(node)].id).collect()
+}
+
 impl Notices {
     /// Notes that slots begin to move atomically.
     pub fn note_begun(&mut self, target: NodeId, slots: &SlotSet) {
@@ -156,11 +169,13 @@ impl Notices {
     }
 
     /// Returns the slots that have moved and that clients may not know of.
-    pub fn given_lately(&self) -> SlotSet {
+    pub fn given_lately(&self, map: &RoutingMap) -> SlotSet {
         let mut slots = SlotSet::new();
         let told = self.told.iter().map(|(_, slots)| slots);
         self.over.by_node.values().chain(told).for_each(|more| slots.union_with(more));
-        slots
+        let is_known =
+            |slot: &Slot| map.owner(*slot).is_some_and(|node| !self.newcomers.contains_key(&node.id));
+        slots.iter().filter(is_known).collect()
     }
 
     /// Notes which of our slots begin to move, or have moved, from one routing map to the next.
@@ -170,6 +185,7 @@ impl Notices {
                 self.begun.add(new.nodes[usize::from(node)].id, slot);
             }
         }
+        self.newcomers.extend(owners_of(new).difference(&owners_of(old)).map(|&id| (id, NEWCOMER_TICKS)));
         let mut lost = old.mine.clone();
         lost.difference_with(&new.mine);
         for slot in lost.iter() {
@@ -182,6 +198,8 @@ impl Notices {
 
     /// Sends the notices that are due.
     pub fn tick(&mut self, cx: &mut Step<'_>, now_ms: u64, exports: &Exports) {
+        self.newcomers.values_mut().for_each(|ticks| *ticks -= 1);
+        self.newcomers.retain(|_, ticks| *ticks > 0);
         let begun = &mut self.begun;
         if !begun.by_node.is_empty() && begun.due_ms.is_none_or(|due| now_ms >= due) {
             begun.due_ms = Some(now_ms + GATHERED_MS);

@@ -279,7 +279,7 @@ impl Cluster {
         let mut map = self.build_routing_map();
         if let Some(last) = self.routing.last.clone() {
             self.moves.notices.note_moves(&last, &map);
-            map.given_lately = self.moves.notices.given_lately();
+            map.given_lately = self.moves.notices.given_lately(&map);
             map.given_lately.difference_with(self.moves.atomic.slots());
         }
         if let Some(last) = &self.routing.last {
