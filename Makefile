@@ -14,7 +14,7 @@ PYTHON_PACKAGES := redis==8.2.1 rq==3.1.0 celery[redis]==5.7.0 django==5.2.20
 SEARCH_PACKAGES := $(filter redis==%,$(PYTHON_PACKAGES)) redisvl==0.30.0 redis-om==1.2.0 langgraph==1.3.7 \
     langgraph-checkpoint==4.4.2 langgraph-checkpoint-redis==0.5.2
 NODE_PACKAGES := ioredis@6.2.0 bullmq@6.9.14 redlock@4.2.0 socket.io@4.8.4 socket.io-client@4.8.4 \
-    @socket.io/redis-adapter@8.3.0 playwright-core@1.66.1
+    @socket.io/redis-adapter@8.3.0 cluster-key-slot@1.1.2 playwright-core@1.66.1
 PYTHON_LINTERS := ruff==0.17.9 mypy==2.5.0
 # For the clients in benches/python. SciPy is there for its docstrings, which make the text long enough for 100,000 embeddings.
 BENCH_PACKAGES := $(filter redis==%,$(PYTHON_PACKAGES)) hiredis==3.5.0 numpy==2.4.6 onnxruntime==1.32.0 tokenizers==1.0.1 \

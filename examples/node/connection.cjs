@@ -23,7 +23,8 @@ async function connect(options = {}) {
     retryDelayOnClusterDown: PAUSE_MS,
     // Without timeouts, the client waits for many minutes for a machine that has lost power.
     slotsRefreshTimeout: 5000,
-    redisOptions: { password: process.env.RINGSLOT_PASSWORD, connectTimeout: 2000, socketTimeout: 5000 },
+    // The examples read some replies in the shape that RESP2 gives them.
+    redisOptions: { password: process.env.RINGSLOT_PASSWORD, connectTimeout: 2000, socketTimeout: 5000, protocol: 2 },
     ...options,
   });
   try {

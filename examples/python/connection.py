@@ -23,6 +23,8 @@ NODE_OPTIONS: dict[str, Any] = {
     "decode_responses": True,
     "socket_connect_timeout": 2,
     "socket_timeout": 5,
+    # The examples read some replies in the shape that RESP2 gives them.
+    "protocol": 2,
 }
 
 # The errors that end when a replica has been promoted or a slot has moved. MovedError is a kind of AskError.

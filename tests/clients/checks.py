@@ -53,10 +53,10 @@ def finish() -> NoReturn:
     sys.exit(1 if _failed else 0)
 
 
-def connect() -> Redis | RedisCluster:
+def connect(protocol_of_cluster: int = 3) -> Redis | RedisCluster:
     """Returns a new client with connections of its own. A reply that does not come in time is an error."""
     if IS_CLUSTER:
-        return RedisCluster(host="127.0.0.1", port=PORT, socket_timeout=REPLY_DEADLINE_S)
+        return RedisCluster(host="127.0.0.1", port=PORT, socket_timeout=REPLY_DEADLINE_S, protocol=protocol_of_cluster)
     return Redis(host="127.0.0.1", port=PORT, socket_timeout=REPLY_DEADLINE_S)
 
 

@@ -27,7 +27,7 @@ class State(TypedDict):
 
 def start_agent() -> CompiledStateGraph:
     """Returns a graph on a new client. It writes a draft, and then waits for the verdict of a person."""
-    saver = RedisSaver(redis_client=connect())
+    saver = RedisSaver(redis_client=connect(protocol_of_cluster=2))
     saver.setup()
     graph = StateGraph(State)
     graph.add_node("draft", lambda state: {"log": [f"draft of {state['log'][-1]}"]})
@@ -62,7 +62,7 @@ def checkpoints() -> None:
 
 def memories() -> None:
     index = {"dims": DIMENSIONS, "embed": lambda texts: [embed(text) for text in texts], "fields": ["text"]}
-    store = RedisStore(connect(), index=index)
+    store = RedisStore(connect(protocol_of_cluster=2), index=index)
     store.setup()
     ada, bob = ("users", "ada"), ("users", "bob")
     store.put(ada, "drink", {"text": "likes green tea", "kind": "taste"})

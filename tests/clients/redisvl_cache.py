@@ -20,7 +20,7 @@ def open_cache() -> SemanticCache:
         vectorizer=CustomVectorizer(embed),
         distance_threshold=0.1,
         filterable_fields=[{"name": "user", "type": "tag"}, {"name": "level", "type": "numeric"}],
-        redis_client=connect(),
+        redis_client=connect(protocol_of_cluster=2),
     )
 
 
@@ -64,7 +64,7 @@ def expiry(cache: SemanticCache) -> None:
     key = cache.store("black coffee", "hot", ttl=600)
     check_equal(answers(cache, "black coffee"), ["hot"], "an entry with an expiry")
     cache.expire(key, 1)
-    client = connect()
+    client = connect(protocol_of_cluster=2)
     while client.pttl(key) > 0:
         time.sleep(0.05)
     time.sleep(0.01)
@@ -78,7 +78,7 @@ def main() -> None:
     expiry(cache)
 
     check_equal(answers(open_cache(), "capital of Spain"), ["Madrid"], "a second client")
-    schema = SearchIndex.from_existing("answers", redis_client=connect()).schema
+    schema = SearchIndex.from_existing("answers", redis_client=connect(protocol_of_cluster=2)).schema
     check_equal(schema.fields["prompt_vector"].attrs.dims, DIMENSIONS, "the schema from FT.INFO")
     cache.clear()
     check_equal(answers(cache, "green tea"), [], "a cleared cache")
