@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::sync_commit::{NEVER, await_info, await_members, served, setup, shard};
 use crate::access::acl::say;
 use ringslot_tests::nodes::{
-    AGREE, add_replica, agree, await_synchronization, create, is_primary, line_of, my_id, own_all_slots,
+    AGREE, add_replica, agree, await_synchronization, create, is_primary, my_id, own_all_slots,
 };
 use ringslot_tests::server::{Server, Setup, Stopped};
 use ringslot_tests::{tools, wait};
@@ -90,8 +90,8 @@ fn a_node_that_only_closes_its_links_may_be_loading_until_it_is_stopped() {
 }
 
 #[test]
-fn without_sync_commit_a_primary_that_loads_its_aof_keeps_its_place_until_it_is_stopped() {
-    let setup = Setup::subject(1).cluster().with("cluster-node-timeout", "2000").with("appendonly", "yes");
+fn without_sync_commit_only_the_node_timeout_replaces_a_primary_that_loads_its_aof() {
+    let setup = Setup::subject(1).cluster().with("cluster-node-timeout", NEVER).with("appendonly", "yes");
     let setup = setup.with("repl-diskless-sync-delay", "0");
     let [primary, voter, other, replica] = [(); 4].map(|()| setup.clone().start());
     create(&[&primary, &voter, &other]);
@@ -100,19 +100,15 @@ fn without_sync_commit_a_primary_that_loads_its_aof_keeps_its_place_until_it_is_
     wait::until_ok("all know the replica", AGREE, || agree(&[&primary, &voter, &other, &replica]));
     let ids = [&primary, &other].map(|server| my_id(&mut server.client()));
 
-    let primary = primary.crash().with("key-load-delay", ENDLESS_US).start_loading();
+    let _primary = primary.crash().with("key-load-delay", ENDLESS_US).start_loading();
     [&voter, &replica].into_iter().for_each(|server| await_news_of_load(server, &ids[0]));
     let words = "is loading its data";
     assert_refused(&replica, &["CLUSTER FAILOVER FORCE", "CLUSTER FAILOVER TAKEOVER"], words);
     let (forget, give) = (format!("CLUSTER FORGET {}", ids[0]), format!("CLUSTER SETSLOT 0 NODE {}", ids[1]));
     assert_refused(&voter, &[&forget, &give, "CLUSTER DELSLOTS 0"], words);
-    // A node that has ended later than the primary is suspected after the node timeout, and the primary is not.
-    let other = other.crash();
-    let is_suspected = |id: &str| line_of(&voter, id).is_ok_and(|line| line.is("fail?") || line.is("fail"));
-    wait::until(AGREE, || is_suspected(&ids[1]).then_some(())).expect("the node timeout passes");
-    assert!(!line_of(&voter, &ids[0]).expect("a line").is("fail") && !is_primary(&replica));
-
-    let (_other, _primary) = (other.start_again(), primary.crash());
+    for server in [&voter, &other, &replica] {
+        say(&mut server.client(), "CONFIG SET cluster-node-timeout 2000").ok();
+    }
     wait::until(AGREE, || is_primary(&replica).then_some(())).expect("the replica takes over");
 }
 

@@ -1,19 +1,17 @@
 //! A node that loads its data says so, and no operator's command gives that data up meanwhile.
 //!
 //! ```text
-//!     1 <node id> <signs>
+//!     1 <node id>
 //! ```
 //!
 //! That is the text of a MODULE message. The first field is the version of the format; other versions are ignored.
 //!
-//! 1. The message has links of its own, and its header names no sender. Other servers would take a named message for a sign of life,
-//!    and would not replace a primary that loads.
+//! 1. The message has links of its own, and its header names no sender. A named message would be a sign of life, and a primary
+//!    whose load is long, or never ends, would not be replaced.
 //! 2. The message counts for a node timeout while its link is open. After the link has ended, it counts for a moment more, until the node
 //!    speaks under its name. So an operator ends the refusals by stopping the node.
 //! 3. Older versions only accept links and close them while they load. So does a proxy before a dead node. That sign counts only for
 //!    sync commit, and for a limited time.
-//! 4. Without sync commit, a primary that loads its AOF may have writes that no replica has. Its message is a sign of life, so it keeps
-//!    its place, as in Valkey. That has the same limit, because a node may crash in each load.
 
 use crate::machine::Cluster;
 use crate::membership::links::Link;
@@ -30,26 +28,23 @@ const VERSION: &str = "1";
 const TELL_EVERY: u64 = 5;
 /// Rule 2: for how many ticks a sign of a load counts at least.
 const LINGERS: u64 = 20;
-/// Rules 3 and 4: the limit, in node timeouts.
+/// Rule 3: the limit, in node timeouts.
 const MOST_TIMEOUTS: u64 = 40;
 
 /// The message that this node loads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Loads {
     node: NodeId,
-    /// `a`: rule 4 holds for the sender, if it is a primary.
-    has_aof: bool,
 }
 
 impl Loads {
     pub fn encode(self) -> Vec<u8> {
-        format!("{VERSION} {} {}", self.node, if self.has_aof { 'a' } else { '-' }).into_bytes()
+        format!("{VERSION} {}", self.node).into_bytes()
     }
 
     pub fn decode(bytes: &[u8]) -> Option<Loads> {
-        let fields: Vec<&str> = std::str::from_utf8(bytes).ok()?.splitn(3, ' ').collect();
-        let [VERSION, node, signs] = fields[..] else { return None };
-        Some(Loads { node: NodeId::parse(node.as_bytes())?, has_aof: signs.contains('a') })
+        let (VERSION, node) = std::str::from_utf8(bytes).ok()?.split_once(' ')? else { return None };
+        Some(Loads { node: NodeId::parse(node.as_bytes())? })
     }
 }
 
@@ -149,24 +144,18 @@ impl Cluster {
     }
 
     pub(crate) fn send_load(&mut self, link: LinkId) {
-        let has_aof = self.settings.aof_outlasts.is_some() && !self.sync.is_on();
-        let mut message =
-            self.message(ModuleMessage::Loads(Loads { node: self.my_id(), has_aof }).into_body());
+        let mut message = self.message(ModuleMessage::Loads(Loads { node: self.my_id() }).into_body());
         (message.header.sender, message.header.slots) = (None, SlotSet::new());
         self.send(link, message.body.kind(), message.encode().into());
     }
 
-    pub(crate) fn receive_load(&mut self, now_ms: u64, link: LinkId, loads: Loads) {
+    pub(crate) fn receive_load(&mut self, link: LinkId, loads: Loads) {
         let key = self
             .nodes
             .find(&loads.node)
             .filter(|&key| key != self.myself && !is_planted(Bug::LoadsAreIgnored));
         if let Some(node) = key.and_then(|key| self.nodes.get_mut(key)) {
             node.load.said = Some((link, self.ticks));
-            let longest_ms = self.settings.node_timeout_ms.saturating_mul(MOST_TIMEOUTS);
-            if loads.has_aof && node.owns_slots() && now_ms < node.ping_sent_ms.saturating_add(longest_ms) {
-                node.data_received_ms = now_ms;
-            }
         }
     }
 }
@@ -177,7 +166,7 @@ mod tests {
 
     #[test]
     fn a_stored_message_is_read_and_written_back() {
-        let stored = format!("1 {} a", "a".repeat(40));
+        let stored = format!("1 {}", "a".repeat(40));
         assert_eq!(Loads::decode(stored.as_bytes()).map(Loads::encode), Some(stored.clone().into_bytes()));
         assert_eq!(Loads::decode(stored.replacen('1', "2", 1).as_bytes()), None, "another version");
         assert_eq!(Loads::decode(&stored.as_bytes()[..20]), None);

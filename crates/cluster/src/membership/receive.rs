@@ -121,7 +121,7 @@ impl Cluster {
     fn receive_module(&mut self, now_ms: u64, link: LinkId, sender: Option<NodeKey>, message: ModuleMessage) {
         match (message, sender) {
             (ModuleMessage::CorePorts(ports), _) => self.receive_core_ports(link, sender, ports),
-            (ModuleMessage::Loads(loads), _) => self.receive_load(now_ms, link, loads),
+            (ModuleMessage::Loads(loads), _) => self.receive_load(link, loads),
             (_, None) => {}
             (ModuleMessage::Notice(notice), Some(_)) => {
                 self.step(|parts, cx| parts.moves.notices.tell_clients(cx, notice))

@@ -38,7 +38,7 @@ pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<
             number(script),
             name(script),
         ],
-        Protocol::Loads => return [&b"1 "[..], &name(script), [&b" a"[..], b" -"][script.pick(2)]].concat(),
+        Protocol::Loads => return [&b"1 "[..], &name(script)].concat(),
         Protocol::Stopped => {
             return format!("1 {} {}", names[script.pick(names.len())], script.pick(256)).into_bytes();
         }
