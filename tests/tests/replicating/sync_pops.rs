@@ -202,6 +202,11 @@ fn with_only_an_aof_an_unsent_pop_goes_back_and_a_client_that_still_reads_gets_i
     let frozen = server.dir().join("frozen");
     std::fs::write(&frozen, "").expect("the directory is ours");
     leave(&server, held(&server, server.client(), "LPOP jobs"));
+    // The reply to this pop waits behind another one.
+    let (worker, id) = held(&server, server.client(), "SET done 1");
+    let worker = send(&server, worker, "LPOP jobs");
+    std::thread::sleep(Duration::from_millis(50));
+    leave(&server, (worker, id));
     std::fs::remove_file(frozen).expect("it was written");
     await_reply(&server, "LRANGE jobs 0 -1", "a b");
 

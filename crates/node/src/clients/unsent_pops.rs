@@ -65,12 +65,16 @@ impl Connection {
     /// Rule 3: returns whether a client has given up the pops whose replies could leave at this moment.
     pub(crate) fn has_given_up_pops(&self, engine: &Engine) -> bool {
         self.stage.is_half_closed()
+            && !self.held_pops.pops.is_empty()
             && self.only_awaits_pops()
             && engine.now().unix_us.saturating_sub(self.held_pops.since_us) >= PATIENCE_US
     }
 
     fn only_awaits_pops(&self) -> bool {
-        !self.held_pops.pops.is_empty() && self.input.is_empty() && self.is_idle()
+        // The session has the pops whose replies wait behind others.
+        !(self.held_pops.pops.is_empty() && self.session.pops.is_empty())
+            && self.input.is_empty()
+            && self.is_idle()
     }
 
     /// Returns the batches that put back the pops of a connection that ends on this core.
