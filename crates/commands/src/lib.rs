@@ -61,6 +61,7 @@ pub use framework::{
 pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, table};
 pub use replication::Product;
 pub use resp::write_command;
+pub use spec::docs::origin;
 pub use state::command_log;
 pub use state::search as indexing;
 pub use state::subscribers::Published;

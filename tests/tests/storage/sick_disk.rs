@@ -71,6 +71,7 @@ fn a_frozen_disk_keeps_no_reader_out_and_shows_in_the_ping_of_sentinel() {
     spoil(&server, "frozen");
     writer.send(&["SET", "patient", "1"]).expect("it is taken");
     await_health(&server, "aof_stalls", false);
+    assert_eq!(info(&mut server.client(), "clients", "write_obstacle"), "aof");
     wait::until(PATIENCE, || server.client().call(&["PING"]).is_error().then_some(())).expect("MISCONF");
     for _ in 0..40 {
         let mut client = wait::until_ok("there is a place", PATIENCE, || {

@@ -95,7 +95,7 @@ impl Abilities {
     /// Returns what is sure by the handshake alone: the commands of Redis 7.0, and the newer ones of hashes in Redis 8 and Valkey 9.
     /// `rdb_version` is that of the snapshots which the server gets.
     pub fn assumed(rdb_version: u16, is_cluster: bool) -> Abilities {
-        let is_sure = |row: &Command| match row.origin() {
+        let is_sure = |row: &Command| match commands::origin(row.name) {
             Some(("hash", _)) if rdb_version >= FIELD_EXPIRY => true,
             // The commands of modules have versions of their own.
             Some((group, since)) => since <= (7, 0) && !row.name.contains('.') && group != "vector_set",

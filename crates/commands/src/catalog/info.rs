@@ -18,7 +18,7 @@ use crate::framework::{Exec, Gathered, Table, Visit};
 use crate::state::Session;
 use crate::state::command_log::LogKind;
 use crate::state::facts::{CoreFacts, DiskFault, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, WriteFacts};
-use crate::state::health::Verdict;
+use crate::state::health::{DiskTrouble, Verdict};
 use crate::statistics::{Latencies, Totals, WaitReason};
 use config::{Config, Id};
 use keyspace::{Sizes, ValueType};
@@ -304,11 +304,13 @@ fn clients(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
         let is_full = cx.facts.node.hand_over.connections() >= super::carried::most_connections(cx.config);
         report.field("plain_port_full", u8::from(is_full));
     }
-    // Sync commit holds replies, and not commands, so no gate shows it.
+    // The AOF and sync commit hold replies, and not commands, so no gate shows them.
+    let stalls =
+        cx.facts.role().is_primary() && cx.facts.node.health.disk().trouble == Some(DiskTrouble::AofStalls);
     let awaited = &cx.facts.replication.sync.awaited;
-    let holds_replies = awaited.iter().any(|(_, delay)| delay.lag_us / 1_000 >= WaitReason::STUCK_MS);
-    let obstacle =
-        totals.write_obstacle.as_deref().or(holds_replies.then_some(WaitReason::SyncCommit.name()));
+    let lags = awaited.iter().any(|(_, delay)| delay.lag_us / 1_000 >= WaitReason::STUCK_MS);
+    let holder = stalls.then_some(WaitReason::Aof).or(lags.then_some(WaitReason::SyncCommit));
+    let obstacle = totals.write_obstacle.as_deref().or(holder.map(WaitReason::name));
     report.field("write_obstacle", obstacle.unwrap_or("none").to_owned());
 }
 

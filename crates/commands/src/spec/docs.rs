@@ -262,13 +262,11 @@ pub fn find(name: &str) -> Option<(&'static str, &'static Doc)> {
     GROUPS.iter().find_map(in_group)
 }
 
-impl crate::Command {
-    /// Returns the published group of the command, and the major and minor version that has brought it.
-    pub fn origin(&self) -> Option<(&'static str, (u32, u32))> {
-        let (group, doc) = find(self.name)?;
-        let mut numbers = doc.since.split('.').map(|number| number.parse().ok());
-        Some((group, (numbers.next()??, numbers.next()??)))
-    }
+/// Returns the published group of a command, and the major and minor version that has brought it.
+pub fn origin(name: &str) -> Option<(&'static str, (u32, u32))> {
+    let (group, doc) = find(name)?;
+    let mut numbers = doc.since.split('.').map(|number| number.parse().ok());
+    Some((group, (numbers.next()??, numbers.next()??)))
 }
 
 /// Writes the description of a command as COMMAND DOCS shows it, with those of its subcommands.
