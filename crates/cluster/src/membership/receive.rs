@@ -490,6 +490,11 @@ impl Cluster {
         if about == self.myself || self.nodes[about].config_epoch >= epoch {
             return;
         }
+        // Our primary has imported its first slots unheard, so we may lack their keys. Their source still has those (`exports.rs`).
+        let is_imported = || slots.iter().any(|slot| self.slots.owner(slot).is_some());
+        if self.me().replica_of() == Some(about) && self.nodes[about].slots.is_empty() && is_imported() {
+            return;
+        }
         self.set_primary(about);
         if let Some(node) = self.nodes.get_mut(about) {
             node.config_epoch = epoch;

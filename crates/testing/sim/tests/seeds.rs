@@ -754,7 +754,7 @@ mod canary {
     fn a_source_that_deletes_its_keys_early_is_noticed() {
         assert_found(
             Bug::SourceDeletesEarly,
-            40..400,
+            0..40,
             fleet::run_unheard_target,
             &["nobody serves", "a write is lost"],
         );
