@@ -141,8 +141,9 @@ def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
     (added,) = set(await_status([8192, 8192], 4)) & {f"{host.address}:7000" for host in new}
     writer.await_writes()
     assert_has_keys(cluster_client(), writer.count)
-    add = "redis-cli -c -h 10.0.0.1 -p 7000 $login ts.add load 60000 1"
-    assert operate(f"{add}; {add.replace('ts.add load 60000 1', 'ts.get {load}:avg')}").split() == ["60000", "0", "3"]
+    cli = "redis-cli -c -h 10.0.0.1 -p 7000 $login"
+    replies = operate(f"{cli} ts.add load 60000 1; {cli} ts.get {{load}}:avg")
+    assert replies.split() == ["60000", "0", "4"], replies
 
     assert operate(page("config set cluster-shards 1")).split() == ["OK"] * 12
     operate(page("ringslot drain", primary=added))

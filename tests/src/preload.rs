@@ -21,6 +21,11 @@ ssize_t write(int fd, const void *bytes, size_t length) {
     }
     return syscall(SYS_write, fd, bytes, length);
 }
+// As on a file system that copies on write, a full disk has no room to overwrite a block.
+ssize_t pwrite64(int fd, const void *bytes, size_t length, off_t at) {
+    if (!access("full", F_OK)) { errno = ENOSPC; return -1; }
+    return syscall(SYS_pwrite64, fd, bytes, length, at);
+}
 int fsync(int fd) { hold("frozen"); hold("slow-fsync"); return syscall(SYS_fsync, fd); }
 int fdatasync(int fd) { return fsync(fd); }
 "#;

@@ -9,11 +9,12 @@ use std::time::Duration;
 const KEY: &str = "";
 const WRITES: i64 = 100;
 
-/// Returns a whole cluster without sync commit, and the shard of [`KEY`].
+/// Returns a whole cluster without sync commit or an AOF, and the shard of [`KEY`].
 fn patient_cluster() -> (Cluster, Shard) {
     let cluster = Cluster::create(false);
     for node in 0..NODES {
-        call(node, &["CONFIG", "SET", "cluster-node-timeout", "600000"]).expect("the node runs");
+        call(node, &["CONFIG", "SET", "cluster-node-timeout", "600000", "appendonly", "no"])
+            .expect("the node runs");
     }
     let shard = cluster.await_whole().into_iter().find(|shard| shard.slots[0].0 == 0);
     (cluster, shard.expect("slot 0 is served"))

@@ -137,7 +137,7 @@ fn databases_payloads_and_libraries_stop_a_replica_too(theirs: &Program) {
         (&|client| restore(client, "BF.ADD k a"), "the type MBbloom--"),
         (&|client| restore(client, "ARSET k 0 a"), "the type RSlot-arr"),
         (&|client| restore(client, "HSETEX k EX 1000 FIELDS 1 f v"), "the expiry of hash fields"),
-        (&|client| client.call(&["FUNCTION", "LOAD", library]), "the global server"),
+        (&|client| client.call(&["FUNCTION", "LOAD", library]), "the global server in libraries"),
     ];
     std::thread::scope(|scope| {
         for (write, lack) in cases {
