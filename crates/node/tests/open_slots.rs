@@ -35,7 +35,6 @@ pub fn map(change: impl FnOnce(&mut RoutingMap)) -> Arc<RoutingMap> {
         owners: Box::new([0; SLOT_COUNT]),
         migrating: Default::default(),
         importing: Default::default(),
-        given_lately: SlotSet::new(),
         in_doubt: SlotSet::new(),
         hidden: SlotSet::new(),
         is_replica: false,

@@ -12,28 +12,21 @@
 //! 2. A notice tells of no slot that has meanwhile gone elsewhere.
 //! 3. No two notices have the same number, whichever node makes them: a number has the time in seconds and the node's
 //!    [tag](tag_of).
-//! 4. A node that has just got its first slots may be unknown to clients, and redis-py fails at an ASK to such a node. So slots that have
-//!    gone there are not [given lately](Notices::given_lately).
 
 use crate::NodeId;
-use crate::machine::TICK_MS;
 use crate::moves::exports::Exports;
 use crate::output::Output;
 use crate::ownership::routing::{RoutingMap, RoutingNode, UNASSIGNED};
 use crate::step::{Action, Step};
 use crate::wire::protocols::ModuleMessage;
 use slot::{Slot, SlotRange, SlotSet};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The version of the messages. Others are ignored.
 const VERSION: u8 = 1;
 /// How long slots that have moved are gathered, milliseconds.
 const GATHERED_MS: u64 = 1_000;
-/// How long clients have to fetch the new map after a notice, milliseconds.
-const FETCHED_MS: u64 = 2_000;
-/// For how many ticks rule 4 holds: until clients have had a notice, and the time to fetch the map.
-const NEWCOMER_TICKS: u64 = (GATHERED_MS + FETCHED_MS) / TICK_MS;
 /// Bits of a node's tag in the number of a notice. A number has less than 53 bits, which every client can read.
 const TAG_BITS: u32 = 21;
 
@@ -64,10 +57,6 @@ pub struct SlotNotice {
 pub(crate) struct Notices {
     begun: Moves,
     over: Moves,
-    /// Slots of which clients have just been told, and until when they may not have fetched the new map, unix milliseconds.
-    told: VecDeque<(u64, SlotSet)>,
-    /// The nodes of rule 4, each with the ticks for which it still holds.
-    newcomers: BTreeMap<NodeId, u64>,
     /// The second in the last notice's number.
     last_second: u64,
 }
@@ -156,26 +145,10 @@ fn tag_of(myself: NodeId, all: impl Iterator<Item = NodeId>) -> u64 {
     unreachable!("this node is among them")
 }
 
-/// Returns the nodes that have slots.
-fn owners_of(map: &RoutingMap) -> BTreeSet<NodeId> {
-    let owners = map.owners.chunk_by(PartialEq::eq).map(|run| run[0]).filter(|&node| node != UNASSIGNED);
-    owners.map(|node| map.nodes[usize::from(node)].id).collect()
-}
-
 impl Notices {
     /// Notes that slots begin to move atomically.
     pub fn note_begun(&mut self, target: NodeId, slots: &SlotSet) {
         self.begun.by_node.entry(target).or_default().union_with(slots);
-    }
-
-    /// Returns the slots that have moved and that clients may not know of.
-    pub fn given_lately(&self, map: &RoutingMap) -> SlotSet {
-        let mut slots = SlotSet::new();
-        let told = self.told.iter().map(|(_, slots)| slots);
-        self.over.by_node.values().chain(told).for_each(|more| slots.union_with(more));
-        let is_known =
-            |slot: &Slot| map.owner(*slot).is_some_and(|node| !self.newcomers.contains_key(&node.id));
-        slots.iter().filter(is_known).collect()
     }
 
     /// Notes which of our slots begin to move, or have moved, from one routing map to the next.
@@ -185,7 +158,6 @@ impl Notices {
                 self.begun.add(new.nodes[usize::from(node)].id, slot);
             }
         }
-        self.newcomers.extend(owners_of(new).difference(&owners_of(old)).map(|&id| (id, NEWCOMER_TICKS)));
         let mut lost = old.mine.clone();
         lost.difference_with(&new.mine);
         for slot in lost.iter() {
@@ -198,8 +170,6 @@ impl Notices {
 
     /// Sends the notices that are due.
     pub fn tick(&mut self, cx: &mut Step<'_>, now_ms: u64, exports: &Exports) {
-        self.newcomers.values_mut().for_each(|ticks| *ticks -= 1);
-        self.newcomers.retain(|_, ticks| *ticks > 0);
         let begun = &mut self.begun;
         if !begun.by_node.is_empty() && begun.due_ms.is_none_or(|due| now_ms >= due) {
             begun.due_ms = Some(now_ms + GATHERED_MS);
@@ -210,14 +180,7 @@ impl Notices {
         if !over.by_node.is_empty() && now_ms >= *over.due_ms.get_or_insert(now_ms + GATHERED_MS) {
             over.due_ms = None;
             let moves = std::mem::take(&mut over.by_node);
-            let mut slots = SlotSet::new();
-            moves.values().for_each(|more| slots.union_with(more));
-            self.told.push_back((now_ms + FETCHED_MS, slots));
             self.send_notice(cx, now_ms, exports, true, moves);
-        }
-        while self.told.front().is_some_and(|(until, _)| now_ms >= *until) {
-            self.told.pop_front();
-            cx.todo.routing = true;
         }
     }
 

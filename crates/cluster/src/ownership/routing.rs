@@ -53,9 +53,6 @@ pub struct RoutingMap {
     pub migrating: BTreeMap<Slot, u16>,
     /// Slots that are being moved here from their owner, which is given as an index into `nodes`.
     pub importing: BTreeMap<Slot, u16>,
-    /// Slots of ours that have moved to another node a moment ago. Clients that hear of such moves in time are sent there
-    /// with ASK, and not made to fetch the map of slots again for each of them.
-    pub given_lately: SlotSet,
     /// Slots of ours that the target of an atomic migration may have taken. They are not served until that is known.
     pub in_doubt: SlotSet,
     /// Slots of other shards whose keys on this node are coming by atomic migration, or have left by it.
@@ -279,8 +276,6 @@ impl Cluster {
         let mut map = self.build_routing_map();
         if let Some(last) = self.routing.last.clone() {
             self.moves.notices.note_moves(&last, &map);
-            map.given_lately = self.moves.notices.given_lately(&map);
-            map.given_lately.difference_with(self.moves.atomic.slots());
         }
         if let Some(last) = &self.routing.last {
             map.version = last.version;
@@ -345,7 +340,6 @@ impl Cluster {
             owners,
             migrating,
             importing: indexed(&self.slots.importing_from),
-            given_lately: SlotSet::new(),
             in_doubt,
             hidden,
             is_replica: self.me().is_replica(),

@@ -57,7 +57,6 @@ fn applied_routing() -> RoutingState {
         owners: Box::new([UNASSIGNED; SLOT_COUNT]),
         migrating: Default::default(),
         importing: Default::default(),
-        given_lately: SlotSet::new(),
         in_doubt: SlotSet::new(),
         hidden: SlotSet::new(),
         is_replica: false,

@@ -76,9 +76,6 @@ impl Engine {
             () if is_down && writes => CommandError::ClusterDownReadsOnly,
             () if is_served(first) && must_wait => CommandError::TryAgain,
             () if is_served(first) => return Ok(()),
-            () if session.hears_of_moves && !are_channels && routing.given_lately.contains(first) => {
-                CommandError::ask(first, self.address(owner, first, session))
-            }
             () => CommandError::moved(first, self.address(owner, first, session)),
         })
     }

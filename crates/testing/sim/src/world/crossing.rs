@@ -229,7 +229,6 @@ impl Causes {
             owners: Box::new([0; SLOT_COUNT]),
             migrating: Default::default(),
             importing: Default::default(),
-            given_lately: SlotSet::new(),
             in_doubt: SlotSet::new(),
             hidden: SlotSet::new(),
             is_replica: false,
