@@ -115,8 +115,9 @@ ADD ?= no
 SEED ?=
 SEEDS ?= 1000
 HOURS ?=
-# The part of the simulator, as `sim --help` names them. By default, the main ones.
+# The part of the simulator, as `sim --help` names them. By default, the main ones. Of the part `pairs`, it plays one in ONE_IN.
 PART ?=
+ONE_IN ?= 1
 # `make test-failovers` plays faults to Ringslot and to Valkey: their kinds (by default all), their number (by default three of
 # each kind), and how many at a time. Before that, it forces so many failovers with sync commit and again without. 0 skips a part.
 KINDS ?=
@@ -429,9 +430,9 @@ coverage: compiler ## List the branches that no test of `make test` reaches [COV
 	ADD=$(ADD) RINGSLOT_BUILD_ONLY=yes scripts/coverage.sh "$(RINGSLOT_PEERS)" "$(COVER)" $(CHOSEN) $(SERVER) -- $(FILTERS)
 
 .PHONY: sim
-sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS PART]
+sim: compiler ## Run the simulator over SEEDS seeds, one, or new ones for hours [SEED SEEDS HOURS PART ONE_IN]
 	@scripts/build-fast.sh "$(TARGET)" sim
-	"$(TARGET)/fast/sim" $(PART) \
+	"$(TARGET)/fast/sim" $(PART) --one-in $(ONE_IN) \
 	    $(if $(SEED),--seed $(SEED),$(if $(HOURS),--hours $(HOURS) --from "$$(date +%s)",--seeds $(SEEDS)))
 
 # `make test-long` runs these, too.

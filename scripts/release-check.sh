@@ -105,8 +105,8 @@ for setting in standalone cluster sync small; do
     step soak-$setting check soak SETTING=$setting MINUTES=15
 done
 for part in cores:20000 parking:2000 crowds:500 disks:300 progress:1000 clusters:50 forming:1000 growing:300 spreading:200 reports:200 \
-    rollouts:500 settings:200 types:1000 links:10000 search:300 moves:1000 sync:1000 small:300 failovers:1000 pairs:225 large:5; do
-    step "sim-${part%:*}" make sim PART="${part%:*}" SEEDS="${part#*:}"
+    rollouts:500 settings:200 types:1000 links:10000 search:300 moves:1000 sync:1000 small:300 failovers:1000 pairs:688 large:5; do
+    step "sim-${part%:*}" make sim PART="${part%:*}" SEEDS="${part#*:}" ONE_IN=5
 done
 for file in tests/fuzz/fuzz_targets/*.rs; do
     name="$(basename "$file" .rs)"

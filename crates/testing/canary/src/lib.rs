@@ -116,8 +116,6 @@ pub enum Bug {
     FastWithoutEvidence,
     /// A node that loads its data counts as lost.
     LoadsAreIgnored,
-    /// A replica joins the in-sync set while its AOF is being written anew.
-    JoinsWithoutAof,
     /// A report reaches its client before all cores have applied what it shows.
     ReportsAhead,
     /// A primary takes writes although its bus has stood still for the node timeout.

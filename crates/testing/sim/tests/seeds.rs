@@ -704,6 +704,18 @@ mod canary {
         assert_found_in_pairs(Bug::SilentWinnerStays, 29, "Pause of Replica", "a write is erased");
     }
 
+    fn seed_of_pairs(name: &str) -> u64 {
+        (0..Pairs::seeds())
+            .find(|&seed| Pairs::name_of_seed(seed) == name)
+            .expect("a shape and a first fault")
+    }
+
+    #[test]
+    fn a_forced_step_during_a_load_is_noticed() {
+        let seed = seed_of_pairs("Init 1x2: Crash of Replica");
+        assert_found_in_pairs(Bug::LoadsAreIgnored, seed, "SlowLoad of Primary", "the manual's steps lose");
+    }
+
     #[test]
     fn a_stop_that_leaves_one_member_is_noticed() {
         assert_found_in_pairs(

@@ -112,7 +112,6 @@ impl Storage {
         is_member && !self.naming.state.borrow().is_replaced
             || self.outlasts_restart()
             || !self.env.config().appendonly()
-            || is_planted(Bug::JoinsWithoutAof)
     }
 
     /// Returns whether a start would find this copy in the AOF, and its name in the file.
