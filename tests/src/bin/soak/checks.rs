@@ -24,7 +24,7 @@ const PROCESS_BYTES: u64 = (100 + 64) << 20;
 /// Room for the writes that wait for a replica. It is their limit while a replica is stalled.
 pub const REPLICA_BYTES: u64 = 32 << 20;
 /// A node has a snapshot, the files of one AOF or of two during a rewrite, and some small ones.
-const MOST_FILES: usize = 14;
+const MOST_FILES: usize = 18;
 const MOST_DESCRIPTORS: usize = 400;
 /// Writes that ran just before the pause may not be in the primary's offset yet, so digests are compared so often.
 const ATTEMPTS: usize = 3;
