@@ -90,6 +90,7 @@ fn a_node_that_only_closes_its_links_may_be_loading_until_it_is_stopped() {
 }
 
 #[test]
+#[ignore = "needs Redis: make test-all"]
 fn without_sync_commit_only_the_node_timeout_replaces_a_primary_that_loads_its_aof() {
     let setup = Setup::subject(1).cluster().with("cluster-node-timeout", NEVER).with("appendonly", "yes");
     let setup = setup.with("repl-diskless-sync-delay", "0");
