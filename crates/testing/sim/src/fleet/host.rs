@@ -88,6 +88,13 @@ impl Host {
         self.process.as_ref().is_some_and(|process| process.of_cores(lacks).all(|lacks| lacks))
     }
 
+    /// Returns whether no core has a key while its home holds locks, as it does for a loan. The key may then be on its way to the borrower.
+    pub fn may_have_lent(&self, key: &str) -> bool {
+        let slot = slot::slot_of(key.as_bytes());
+        let lends = |core: &node::Core| core.keyspace().holds(slot) && core.under_way().contains(&"locks");
+        self.length_of(key) == 0 && self.process.iter().any(|process| process.of_cores(lends).any(|it| it))
+    }
+
     /// Returns the length of a string in the node's memory, or 0.
     pub fn length_of(&self, key: &str) -> usize {
         self.string(key).len()

@@ -68,9 +68,8 @@ impl Fleet {
                     };
                     let told =
                         account.events.get(&key).and_then(|events| events.iter().rev().find_map(length));
-                    if let Some(told) =
-                        told.filter(|&told| host.length_of(&key) < told && !host.is_between_cores(&key))
-                    {
+                    let is_away = || host.is_between_cores(&key) || host.may_have_lent(&key);
+                    if let Some(told) = told.filter(|&told| host.length_of(&key) < told && !is_away()) {
                         return Err(format!(
                             "a member lacks a write: host {leader} has acknowledged {told} bytes of {key}, and host {member} has {}",
                             host.length_of(&key)
