@@ -107,11 +107,6 @@ impl<'a> Code<'a> {
         *self.constants.get(constant)?
     }
 
-    /// Returns whether a constant is this string.
-    pub fn has_string(&self, string: &[u8]) -> bool {
-        self.constants.contains(&Some(string))
-    }
-
     fn assigns_globals(&self) -> bool {
         self.instructions.iter().any(|instruction| instruction.op() == Some(Op::SetGlobal))
             || self.inner.iter().any(Code::assigns_globals)
