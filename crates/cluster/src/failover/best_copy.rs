@@ -70,6 +70,8 @@ pub(crate) struct DataCopy {
     pub is_unlinked: bool,
     /// Whether the node's disk would keep it from taking writes.
     pub is_sick: bool,
+    /// Whether that disk is only slow, and reports no errors.
+    pub is_slow: bool,
     /// Whether the node's primary has failed, and the copy is recent enough to replace it.
     pub is_recent: bool,
     /// Whether the node's primary has failed, and the node reaches too few voters to be elected.

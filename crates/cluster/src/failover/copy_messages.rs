@@ -30,6 +30,7 @@ impl CopyMessage {
             offset,
             is_unlinked,
             is_sick,
+            is_slow,
             is_recent,
             is_cut_off,
             never_stands,
@@ -42,6 +43,7 @@ impl CopyMessage {
         signs.extend(never_stands.then_some('n'));
         signs.extend(lacks_indexes.then_some('i'));
         signs.extend(is_taking_over.then_some('t'));
+        signs.extend(is_slow.then_some('w'));
         let history = history.map_or("-".to_owned(), |history| history.to_string());
         match self.stored {
             None => format!("1 {signs} {history} {offset} -").into_bytes(),
@@ -57,6 +59,7 @@ impl CopyMessage {
             offset: offset.parse().ok()?,
             is_unlinked: signs.contains('u'),
             is_sick: signs.contains('s'),
+            is_slow: signs.contains('w'),
             is_recent: signs.contains('r'),
             is_cut_off: signs.contains('c'),
             never_stands: signs.contains('n'),
@@ -98,6 +101,7 @@ mod tests {
         let read = Vec::from_iter(lines.iter().map(|line| CopyMessage::decode(line).unwrap()));
         assert_eq!(Vec::from_iter(read.iter().map(CopyMessage::encode)), lines);
         assert_eq!([0, 1].map(|at| read[at].stored), [Some(850), Some(u64::MAX)]);
+        assert_eq!([1, 2].map(|at| read[at].copy.is_slow), [false, true]);
         assert_eq!(CopyMessage::decode(b"2 --- - 0 -"), None);
     }
 }

@@ -273,7 +273,8 @@ impl Cluster {
         let ManualFailover::Wanted { end_ms, target: None, is_ready: true } = self.manual else {
             return false;
         };
-        (self.nodes[self.primary_or_myself()].has_failed() || self.has_more_than_primary())
+        let primary = &self.nodes[self.primary_or_myself()];
+        (primary.has_failed() || primary.copy.is_sick || self.has_more_than_primary())
             && now_ms <= end_ms.saturating_add(self.view().slow_election_ticks().saturating_mul(TICK_MS))
             && !self.is_cut_off(now_ms)
     }

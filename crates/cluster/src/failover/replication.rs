@@ -41,6 +41,8 @@ pub struct Replication {
     pub is_loading: bool,
     /// Whether the disk keeps this node from taking writes, or would if it were a primary.
     pub is_sick: bool,
+    /// Whether the disk is sick only because it is slow.
+    pub is_slow: bool,
     /// Whether an index is being built, so that queries would wait or be slow.
     pub lacks_indexes: bool,
     /// Whether a replica has asked for data, and is still connected. The bus may not have heard of that node yet.
@@ -171,6 +173,7 @@ impl Cluster {
             offset: own.map_or(0, |(_, position)| position.offset),
             is_unlinked: self.is_replica() && !is_linked,
             is_sick,
+            is_slow: self.replication.is_slow,
             lacks_indexes: self.is_replica() && self.replication.lacks_indexes,
             never_stands: self.settings.no_failover,
             ..self.me().copy

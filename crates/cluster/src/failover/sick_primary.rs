@@ -6,10 +6,12 @@
 //! ```
 //!
 //! 1. Only a replica that follows, and is not sick, is asked. So roles stay as they are when all disks of a shard are sick.
+//!    With sync commit, a disk that fails also makes way for one that is only slow.
 //! 2. No step waits for this node's disk (rule 4 of `disk.rs`), but its vote does. If the election needs that vote, a save of nodes.conf
 //!    has to succeed first.
 //! 3. An attempt that fails has held clients for five seconds. The other replicas come next, and the pause between two rounds grows.
-//! 4. With sync commit, each member has all acknowledged writes. So later rounds do without this node, which may not even lead.
+//! 4. With sync commit, each member has all acknowledged writes. So all attempts but the first do without this node, which may not
+//!    even lead. They have the time that slow disks need.
 //! 5. Without sync commit, no failover is forced: only this node may have the last acknowledged writes, and it cannot store them.
 //!
 //! Not here: when a disk is sick. The shell tells that.
@@ -52,11 +54,15 @@ impl SickPrimary {
         self.0.as_ref().is_some_and(|search| search.rotation.asked().last() == Some(&replica))
     }
 
-    /// Asks a replica if it is time to. Called at each tick, unless a replica is taking over.
+    /// Asks a replica if it is time to. Called at each tick, unless this node holds its writes for a replica.
     pub fn tick(&mut self, cx: &mut Step<'_>, sync: &SyncCommit) {
         let Some(search) = self.0.as_mut().filter(|search| search.rotation.is_due(cx.ticks)) else { return };
+        if cx.replicas().any(|(key, node)| node.copy.is_taking_over && cx.answers(key)) {
+            return;
+        }
         let is_able = |&(key, node): &(NodeKey, &Node)| {
-            let has_all = sync.is_on() && !node.copy.is_sick;
+            let has_better_disk = !node.copy.is_sick || node.copy.is_slow && !cx.me().copy.is_slow;
+            let has_all = sync.is_on() && has_better_disk;
             (best_copy::is_fit(node) || has_all)
                 && cx.answers(key)
                 && !node.no_failover
@@ -75,7 +81,8 @@ impl SickPrimary {
             Some(_) if !has_majority(cx, true) => search.log_obstacle(cx, "too few voters answer"),
             Some(replica) => {
                 if has_majority(cx, false) || search.can_vote(cx) {
-                    search.ask(cx, replica, sync.is_on() && search.pause > 0);
+                    let is_first = search.pause == 0 && search.rotation.asked().is_empty();
+                    search.ask(cx, replica, sync.is_on() && (!is_first || cx.nodes[replica].copy.is_slow));
                 }
             }
         }

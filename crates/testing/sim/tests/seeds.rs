@@ -462,6 +462,17 @@ fn a_late_election_erases_nothing() {
     }
 }
 
+/// Both replicas need longer for an election than a primary holds its writes. The only replica is slow, and so counts as sick.
+#[test]
+fn a_full_primary_hands_over_to_a_slow_replica() {
+    for (seed, second) in [(582, "0.000 s HalfSlowFsyncs of Replicas"), (349, "0.000 s FullForGood of Voter")]
+    {
+        let pairs = run_all([seed], Pairs::of).remove(0);
+        let numbers = pairs.ending_with(second).map(|number| number as u64);
+        assert!(!run_all(numbers, |number| pairs.run(number as usize)).is_empty());
+    }
+}
+
 #[test]
 fn a_primary_that_stands_still_with_a_new_replica_takes_no_write_beside_it() {
     run_all(0..8, fleet::run_early_standstill);

@@ -84,6 +84,8 @@ pub struct DiskHealth {
     pub trouble_ms: u64,
     /// Whether another copy is the better successor (rule 2).
     pub is_sick: bool,
+    /// Whether the disk is sick only because its calls take long. None of them has failed.
+    pub is_slow: bool,
     /// Whether the trouble has blocked the node for a node timeout.
     pub must_hand_over: bool,
 }
@@ -96,8 +98,9 @@ pub struct DiskJudge {
     steps: [(Option<u64>, u64); 3],
     /// For how long one trouble or another has blocked the node.
     blocked_ms: Option<u64>,
-    /// How much is left of the time of rule 2.
+    /// How much is left of the time of rule 2, after any trouble and after a failure.
     sick_ms: u64,
+    failed_ms: u64,
 }
 
 impl DiskJudge {
@@ -122,10 +125,13 @@ impl DiskJudge {
         let blocked_ms = self.blocked_ms.map_or(aof_ms.max(nodes_conf_ms), |so_far| so_far + passed_ms);
         self.blocked_ms = trouble.is_some_and(DiskTrouble::blocks).then_some(blocked_ms);
         self.sick_ms = if trouble.is_some() { timeout_ms } else { self.sick_ms.saturating_sub(passed_ms) };
+        let fails = signs.aof.fails || signs.snapshot_fails || signs.nodes_conf.fails;
+        self.failed_ms = if fails { timeout_ms } else { self.failed_ms.saturating_sub(passed_ms) };
         DiskHealth {
             trouble,
             trouble_ms: trouble.map_or(0, |_| fsync_ms.max(self.blocked_ms.unwrap_or(0))),
             is_sick: self.sick_ms > 0,
+            is_slow: self.sick_ms > 0 && self.failed_ms == 0,
             must_hand_over: self.blocked_ms >= Some(timeout_ms),
         }
     }

@@ -87,7 +87,7 @@ impl Replication {
     /// Returns the state of replication for the cluster.
     fn for_cluster(&self) -> cluster::Replication {
         let (up, offset) = (self.upstream.borrow(), self.log.offset());
-        let is_sick = self.env.node.health.disk().is_sick;
+        let disk = self.env.node.health.disk();
         let lacks_indexes = self.env.node.index_status.is_unfinished();
         let down = self.downstream.borrow();
         let has_replicas = !down.replicas.is_empty() || !down.arriving.is_empty();
@@ -98,7 +98,8 @@ impl Replication {
             cluster::Files { has_aof: self.env.config().appendonly(), snapshots: self.snapshots.stored() };
         let mut state = cluster::Replication {
             position,
-            is_sick,
+            is_sick: disk.is_sick,
+            is_slow: disk.is_slow,
             lacks_indexes,
             has_replicas,
             files,
