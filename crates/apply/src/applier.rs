@@ -2,14 +2,13 @@
 //!
 //! ```text
 //!     stream: SET a 1 | SET b 2 | MULTI, SET a 3, EXEC | LMOVE a b | SET a 4 | LMOVE b a | .. | FLUSHALL | SET c 6
-//!     window  |--------- one errand a core -----------| |--- one core has all keys ---------| |- alone -| |-- ..
+//!     window  |------------ a lane for each slice -----| |--- one core has all keys ---------| |- alone -| |-- ..
 //! ```
 //!
-//! 1. What lies in slots of one core goes there in one errand, in order; the errands of a window run side by side. From a
-//!    command with slots of several cores on, one core has all keys for a while, and runs all that comes: to bring cores
-//!    together costs more than many commands. A command for all cores is a window by itself. So every slot sees its commands
-//!    in the order of the stream, and readers may see the slots of one window in another.
-//!    A published message comes after the writes before it: its readers find them made.
+//! 1. Readers see the stream up to the end of a command or transaction, and nothing behind it. The lanes of a window run side by side,
+//!    as one entry of the node's order. MSET, DEL and the like are divided among them. From any other command with keys of several
+//!    slices on, one core has all keys for a while, and runs all that comes: to bring cores together costs more than many commands.
+//!    A command for all cores is a window by itself. A published message comes after the writes before it: its readers find them made.
 //! 2. MULTI .. EXEC is one unit: nobody sees half of it.
 //! 3. [`Applier::processed`] moves only at the end of a window. What a cut link leaves of a command, or of a
 //!    transaction without its EXEC, is dropped, and asked for again from there.
@@ -28,13 +27,13 @@ mod window;
 
 use self::deletions::Deletions;
 use self::schedule::Schedule;
-use self::window::{Lane, Source, Window};
+use self::window::{Closed, Window};
 use acl::{Name, Renames};
 use commands::facts::ActiveCores;
 pub use commands::problems::{Problem, Problems};
 use commands::table::{Flags, ScriptCall, Trait};
-use commands::{Command, Product, Run, Table};
-use node::{Errand, Ran};
+use commands::{Command, Product, Run, StreamErrors, Table};
+use node::{Errand, Lane, Ran, Source};
 use resp::{Args, Limits, OwnedBatch, Partial, ProtocolError, State};
 use slot::{Homes, SlotSet};
 use std::collections::VecDeque;
@@ -48,6 +47,8 @@ const WINDOW: usize = 1 << 20;
 const IMPORT_WINDOW: usize = 256 << 10;
 /// Bytes of a transaction that are kept to be applied as one. The stream ends at a longer one: an errand has less than 4 GB.
 const UNIT: usize = 3 << 30;
+/// Bytes of a command such as RESTORE from which on it may take steps. A lane runs everything at once.
+const IN_STEPS: usize = 64 << 10;
 
 /// Something for the caller to do.
 #[derive(Debug)]
@@ -77,18 +78,17 @@ pub struct Rules {
 #[derive(Debug, Default)]
 struct Unit {
     commands: OwnedBatch,
-    /// The source of each command, and whether the command publishes a message.
-    sources: Vec<(Source, bool)>,
-    /// The slices of its keys, one bit each. Their cores may change before the transaction is whole.
-    slices: u64,
-    /// One of its commands concerns all cores.
-    everywhere: bool,
+    /// The source and the place of each command.
+    places: Vec<(Source, Place)>,
 }
 
 /// A command's place among the cores.
+#[derive(Clone, Copy, Debug)]
 enum Place {
     /// All keys of the command are in these slices, one bit each.
     Slices(u64),
+    /// The command has keys of several slices, and each can do its part. A key has so many arguments, itself included.
+    Parts(u8),
     /// The command concerns all cores.
     Everywhere,
     /// The command is a message: any core can run it, once the writes before it are made.
@@ -140,8 +140,9 @@ pub struct Applier {
     db: u16,
     /// Where the command begins that is being taken.
     offset: u64,
-    /// The transaction that is being received.
-    unit: Option<Unit>,
+    /// The last transaction, and whether it is still being received.
+    unit: Unit,
+    is_in_unit: bool,
     /// The slice of each slot.
     slices: Homes,
     /// Where the slices are, and how often they had moved when the window got its table.
@@ -186,7 +187,8 @@ impl Applier {
             base: offset,
             db,
             offset,
-            unit: None,
+            unit: Unit::default(),
+            is_in_unit: false,
             slices: Homes::new(rules.cores),
             active_cores: Arc::default(),
             moves: 0,
@@ -238,6 +240,7 @@ impl Applier {
     /// Gives back the memory that a large command or a delay has left unused.
     pub fn shrink(&mut self) {
         self.buffer.shrink_to(2 * self.buffer.len().max(WINDOW));
+        self.window.shrink();
     }
 
     /// Whether all that was received is applied, but a command or transaction cut short, and what follows a stop.
@@ -282,17 +285,27 @@ impl Applier {
     /// An errand has ended.
     pub fn handle_ran(&mut self, ran: Ran) -> Result<(), ProtocolError> {
         let Some(offsets) = self.schedule.handle_ran(ran.ticket) else { return Ok(()) };
-        self.problems.failed += ran.errors.count;
-        if let Some(error) = &ran.errors.first {
-            let (index, name) = ran.errors.command.unwrap_or_default();
-            let problem = Problem::of_error(offsets[index], name, ran.errors.key.as_deref(), error);
-            self.note_problem(problem, ran.errors.stops);
-            if ran.errors.stops {
-                self.close_window();
-                self.schedule.abandon();
-            }
+        self.note_errors(&ran.errors, &offsets);
+        for lane in ran.lanes {
+            self.note_errors(&lane.errors, &lane.offsets);
+            self.window.reuse(lane);
         }
         self.advance()
+    }
+
+    /// Notes the failures among commands that begin at these offsets.
+    fn note_errors(&mut self, errors: &StreamErrors, offsets: &[u64]) {
+        self.problems.failed += errors.count;
+        let Some(error) = &errors.first else { return };
+        let (index, name) = errors.command.unwrap_or_default();
+        self.note_problem(
+            Problem::of_error(offsets[index], name, errors.key.as_deref(), error),
+            errors.stops,
+        );
+        if errors.stops {
+            self.close_window();
+            self.schedule.abandon();
+        }
     }
 
     /// Notes a command that was not applied, and whether the stream ends there.
@@ -405,14 +418,9 @@ impl Applier {
             self.window_left =
                 (bytes.len() - frame.start as usize).min(most.saturating_sub(self.window_bytes));
             let args = chunk.args(bytes, self.next);
-            let taken = match self.renames.meaning(args.get(0)) {
-                // Ringslot writes the original names.
-                Name::Of(original) if Table::standard().find_name(args.get(0)).is_none() => {
-                    let mut command = OwnedBatch::new();
-                    command.push_as(original.as_bytes(), args);
-                    self.take(command.args(0))
-                }
-                _ => self.take(args),
+            let taken = match Table::standard().find(args) {
+                Some((_, row @ Command { run: Run::Keys(_), .. })) => self.take_command(Some(row), args),
+                _ => self.take_without_keys(args),
             };
             if taken == Taken::No || self.stop.is_some() {
                 return true;
@@ -422,120 +430,137 @@ impl Applier {
             let apart = std::mem::take(&mut self.chunk_apart);
             self.base += apart;
             self.window_bytes += (frame.end - frame.start) as usize + apart as usize;
-            if self.unit.is_none() {
+            if !self.is_in_unit {
                 self.window_end = Source { db: self.db, offset: self.base + u64::from(frame.end) };
             }
-            if taken == Taken::AsLast || self.window_bytes >= most || self.window.is_full(self.has_readers) {
+            if taken == Taken::AsLast || self.window_bytes >= most || self.window.is_full() {
                 return true;
             }
         }
         false
     }
 
-    /// Takes a command into the window, or into the transaction that is being received.
-    fn take(&mut self, args: Args<'_>) -> Taken {
-        let is = |name: &[u8]| args.get(0).eq_ignore_ascii_case(name);
-        if !self.has_readers && (is(b"multi") || is(b"exec")) {
-            return Taken::Yes;
+    /// Takes a command that the table does not know as one on keys. It may frame others, or have another name.
+    fn take_without_keys(&mut self, args: Args<'_>) -> Taken {
+        // Ringslot writes the original names.
+        if let Name::Of(original) = self.renames.meaning(args.get(0))
+            && Table::standard().find_name(args.get(0)).is_none()
+        {
+            let mut command = OwnedBatch::new();
+            command.push_as(original.as_bytes(), args);
+            return self.take_named(command.args(0));
         }
-        match &mut self.unit {
-            Some(_) if is(b"exec") => {
-                let unit = self.unit.take().expect("just seen");
-                let taken = self.take_unit(&unit);
-                self.unit = (taken == Taken::No).then_some(unit);
-                return taken;
-            }
-            Some(unit) if unit.commands.memory() > UNIT => {
-                self.note_problem(Problem::too_long(self.window_end.offset), true)
-            }
-            Some(_) => self.push_to_unit(args),
-            None if is(b"multi") => self.unit = Some(Unit::default()),
-            None if !self.window.is_empty() && (is(b"replconf") || migration::Step::is_one(args)) => {
+        self.take_named(args)
+    }
+
+    fn take_named(&mut self, args: Args<'_>) -> Taken {
+        let is = |name: &[u8]| args.get(0).eq_ignore_ascii_case(name);
+        match self.is_in_unit {
+            _ if !self.has_readers && (is(b"multi") || is(b"exec")) => {}
+            true if is(b"exec") => return self.take_unit(),
+            false if is(b"multi") => self.is_in_unit = true,
+            false if !self.window.is_empty() && (is(b"replconf") || migration::Step::is_one(args)) => {
                 return Taken::No;
             }
-            None if is(b"replconf") => {
+            false if is(b"replconf") => {
                 if args.try_get(1).is_some_and(|word| word.eq_ignore_ascii_case(b"getack")) {
                     self.schedule.push_step(Step::Acknowledge(self.window_end.offset));
                 }
             }
-            None => return self.take_plain(args),
+            _ if is(b"select") => {
+                // No node has the highest database. So nothing runs in one that was not meant.
+                let db = args.try_get(1).and_then(resp::parse_integer).and_then(|db| u16::try_from(db).ok());
+                self.db = db.unwrap_or(u16::MAX);
+            }
+            _ if migration::Step::is_one(args) => {
+                let step = migration::Step::parse(args).ok();
+                if self.imported.is_some() && step == Some(migration::Step::of_ringslot()) {
+                    self.product = Product::Ringslot;
+                }
+                self.schedule.push_step(Step::Import(step));
+            }
+            _ => return self.take_command(Table::standard().find(args).map(|(_, row)| row), args),
         }
         Taken::Yes
     }
 
-    fn take_plain(&mut self, args: Args<'_>) -> Taken {
-        let (place, source) = (self.place(args), self.source());
+    /// Takes a command with this row into the window, or into the transaction that is being received.
+    #[inline(always)]
+    fn take_command(&mut self, row: Option<&Command>, args: Args<'_>) -> Taken {
+        let (place, source) = (self.place(row, args), self.source());
+        if self.is_in_unit {
+            self.push_to_unit(source, place, args);
+            return Taken::Yes;
+        }
+        let takes_long = row.is_some_and(Command::takes_steps) && args.sent_len() >= IN_STEPS;
+        let is_apart = matches!(place, Place::Everywhere)
+            || takes_long && self.has_readers && !self.window.has_one_lane();
+        if is_apart && !self.window.is_empty()
+            || self.needs_all_keys(place) && self.window.take_all_keys(self.has_readers).is_none()
+        {
+            return Taken::No;
+        }
+        self.push(source, place, args);
+        if is_apart { Taken::AsLast } else { Taken::Yes }
+    }
+
+    /// Returns whether a command can only run with the keys of several lanes together.
+    #[inline]
+    fn needs_all_keys(&self, place: Place) -> bool {
+        matches!(place, Place::Slices(slices) if self.window.lane_of(slices).is_none())
+    }
+
+    /// Gives a command to the window, which has a lane for it.
+    #[inline(always)]
+    fn push(&mut self, source: Source, place: Place, args: Args<'_>) {
+        let Applier { window, slices, window_left, .. } = self;
         match place {
             Place::Nowhere => {}
-            Place::After => self.window.push_message(source, args),
-            Place::Slices(slices) => {
-                let core = self.window.core_of(slices);
-                if core.is_none() && !self.has_readers && self.divide(args) {
-                    return Taken::Yes;
+            Place::After => window.push_message(source, args),
+            Place::Parts(step) if !window.has_one_lane() => {
+                for at in (1..args.len()).step_by(step.into()) {
+                    let lane = slices.of(slot::slot_of(args.get(at)));
+                    window.push_part(lane, source, args, at..at + usize::from(step));
                 }
-                let Some(core) = core.or_else(|| self.window.take_all_keys()) else { return Taken::No };
-                self.window.make_room(core, args, self.window_left);
-                self.window.push(core, source, args);
             }
-            Place::Everywhere if !self.window.is_empty() => return Taken::No,
-            Place::Everywhere => {
-                self.window.push(0, source, args);
-                return Taken::AsLast;
+            Place::Slices(slices) => {
+                window.push(window.lane_of(slices).expect("it has been asked"), source, args, *window_left)
             }
-        }
-        Taken::Yes
-    }
-
-    fn push_to_unit(&mut self, args: Args<'_>) {
-        let (place, source) = (self.place(args), self.source());
-        let unit = self.unit.as_mut().expect("it is being received");
-        match place {
-            Place::Nowhere => return,
-            Place::After => {}
-            Place::Slices(slices) => unit.slices |= slices,
-            Place::Everywhere => unit.everywhere = true,
-        }
-        unit.commands.push(args);
-        unit.sources.push((source, matches!(place, Place::After)));
-    }
-
-    /// Takes a whole transaction into the window.
-    fn take_unit(&mut self, unit: &Unit) -> Taken {
-        let window = &mut self.window;
-        let mut core = 0;
-        if unit.everywhere || unit.slices != 0 {
-            let runner = match unit.everywhere {
-                true => window.is_empty().then_some(0),
-                false => window.core_of(unit.slices).or_else(|| window.take_all_keys()),
-            };
-            let Some(runner) = runner else { return Taken::No };
-            core = runner;
-            window.begin_transaction(core);
-        }
-        for (at, &(source, is_message)) in unit.sources.iter().enumerate() {
-            match is_message {
-                true => window.push_message(source, unit.commands.args(at)),
-                false => window.push(core, source, unit.commands.args(at)),
-            }
-        }
-        match unit.everywhere {
-            true => Taken::AsLast,
-            false => Taken::Yes,
+            Place::Parts(_) | Place::Everywhere => window.push(0, source, args, *window_left),
         }
     }
 
-    /// Gives each core the keys that it has of a command on several cores. Returns `false` if the command cannot be divided.
-    fn divide(&mut self, args: Args<'_>) -> bool {
-        let row = Table::standard().find(args).filter(|(_, row)| row.is_write() && row.joined.is_some());
-        let Some(step) = row.map(|(_, row)| usize::from(row.key_range().step)) else { return false };
-        for at in (1..args.len()).step_by(step) {
-            let core = self.window.homes().of(slot::slot_of(args.get(at)));
-            let mut words = vec![args.get(0), args.get(at)];
-            words.extend(args.try_get(at + 1).filter(|_| step == 2));
-            let source = self.source();
-            self.window.push(core, source, OwnedBatch::of(&words).args(0));
+    fn push_to_unit(&mut self, source: Source, place: Place, args: Args<'_>) {
+        if self.unit.commands.memory() > UNIT {
+            self.note_problem(Problem::too_long(self.window_end.offset), true);
+        } else if !matches!(place, Place::Nowhere) {
+            self.unit.commands.push(args);
+            self.unit.places.push((source, place));
         }
-        true
+    }
+
+    /// Takes the transaction that has been received into the window.
+    fn take_unit(&mut self) -> Taken {
+        let places = || self.unit.places.iter().map(|(_, place)| *place);
+        let is_everywhere = places().any(|place| matches!(place, Place::Everywhere));
+        let needs_all_keys = is_everywhere || places().any(|place| self.needs_all_keys(place));
+        if is_everywhere && !self.window.is_empty()
+            || needs_all_keys && self.window.take_all_keys(self.has_readers).is_none()
+        {
+            return Taken::No;
+        }
+        self.window.begin_transaction();
+        let mut unit = std::mem::take(&mut self.unit);
+        for (at, &(source, place)) in unit.places.iter().enumerate() {
+            self.push(source, place, unit.commands.args(at));
+        }
+        if unit.commands.memory() <= IN_STEPS {
+            unit.commands.clear_for_reuse();
+            unit.places.clear();
+            self.unit = unit;
+        }
+        self.is_in_unit = false;
+        if is_everywhere { Taken::AsLast } else { Taken::Yes }
     }
 
     /// Returns the source of the command that is being taken. In a database that this node lacks, only messages get so far.
@@ -543,23 +568,10 @@ impl Applier {
         Source { db: if self.db < self.rules.databases { self.db } else { 0 }, offset: self.offset }
     }
 
-    /// Where a command goes. SELECT, what has no meaning here and what cannot be applied are dealt with.
-    fn place(&mut self, args: Args<'_>) -> Place {
-        if args.get(0).eq_ignore_ascii_case(b"select") {
-            // No node has the highest database. So nothing runs in one that was not meant.
-            let db = args.try_get(1).and_then(resp::parse_integer).and_then(|db| u16::try_from(db).ok());
-            self.db = db.unwrap_or(u16::MAX);
-            return Place::Nowhere;
-        }
-        if migration::Step::is_one(args) {
-            let step = migration::Step::parse(args).ok();
-            if self.imported.is_some() && step == Some(migration::Step::of_ringslot()) {
-                self.product = Product::Ringslot;
-            }
-            self.schedule.push_step(Step::Import(step));
-            return Place::Nowhere;
-        }
-        let Some((_, row)) = Table::standard().find(args) else {
+    /// Where a command goes. What has no meaning here and what cannot be applied are dealt with.
+    #[inline(always)]
+    fn place(&mut self, row: Option<&Command>, args: Args<'_>) -> Place {
+        let Some(row) = row else {
             self.problems.unknown += 1;
             self.note_problem(Problem::unknown(self.offset, args), !self.rules.skips);
             return Place::Nowhere;
@@ -570,7 +582,6 @@ impl Applier {
         self.has_further |= row.further.is_some();
         let place = match &self.imported {
             Some(slots) => self.place_in_import(slots, row, args),
-            None if row.name == "echo" && commands::hand_over::is_note(args.get(1)) => Some(Place::After),
             None => Some(self.place_of(row, args)),
         };
         let Some(place) = place else {
@@ -612,12 +623,13 @@ impl Applier {
         Some(Place::Slices(1 << self.slices.of(slot)))
     }
 
+    #[inline(always)]
     fn place_of(&self, row: &Command, args: Args<'_>) -> Place {
         let any_slice = Place::Slices(u64::MAX >> (64 - self.rules.cores));
         match row.run {
             // One core runs everything, so the slots need not be computed.
-            Run::Keys(_) if self.window.homes().are_all_at(0) => return any_slice,
-            // The command uses keys that other errands of the same window may be about to change.
+            Run::Keys(_) if self.window.has_one_lane() => return any_slice,
+            // The command uses keys that other lanes of the same window may be about to change.
             Run::Keys(_) if row.reach.is_some() || row.further.is_some() => return any_slice,
             Run::Keys(_) => {}
             Run::EveryCore(_) | Run::Script(_) => return Place::Everywhere,
@@ -625,34 +637,51 @@ impl Applier {
             Run::Here(_) if row.is_write() => return Place::Everywhere,
             // PUBLISH, SPUBLISH
             Run::Here(_) | Run::Shard(_) if row.flags.has(Flags::MAY_REPLICATE) => return Place::After,
+            _ if row.name == "echo" && commands::hand_over::is_note(args.get(1)) => return Place::After,
             _ => return Place::Nowhere,
         }
-        let mut slices = 0;
+        let mut slices = 0_u64;
         let _ = row.for_each_key(args, |at| slices |= 1 << self.slices.of(slot::slot_of(args.get(at))));
-        Place::Slices(slices.max(1))
+        match row.joined.is_some() && slices.count_ones() > 1 && row.has_whole_groups(args) {
+            true => Place::Parts(row.key_range().step as u8),
+            false => Place::Slices(slices.max(1)),
+        }
     }
 
     /// Ends the window, and plans its errands.
     fn close_window(&mut self) {
-        let Applier { window, schedule, next_ticket, rules, has_further, .. } = self;
-        let (alone, is_import, product) = (window.is_alone(), self.imported.is_some(), self.product);
-        let mut plan = |schedule: &mut Schedule, core, lane| {
-            let Lane { commands, offsets, first_db: db, has_transactions, .. } = lane;
-            *next_ticket += 1;
-            let (ticket, stops_at_error) = (*next_ticket, !rules.skips);
-            // An atomic errand locks the slots that it names, and cannot ask for further keys in its middle.
-            let alone = alone || has_transactions && *has_further && needs_further_keys(&commands);
-            // Nothing comes between the commands of an errand that has all keys, or of one on a node with one core.
-            let atomic = has_transactions && !alone && rules.cores > 1;
-            let errand = Errand { ticket, db, commands, atomic, alone, stops_at_error, is_import, product };
-            schedule.push_errand(core, errand, offsets);
-        };
-        if let Some(messages) = window.close(|core, lane| plan(schedule, core, lane)) {
-            schedule.push_barrier();
-            plan(schedule, 0, messages);
+        let Closed { lanes, messages, is_alone, has_transactions } = self.window.close();
+        if self.has_readers && lanes.len() > 1 {
+            let owner = self.window.holder_of(lanes[0].slice);
+            self.plan(owner, Errand { lanes, ..Errand::default() }, Vec::new());
+        } else {
+            for Lane { slice, commands, offsets, first_db: db, .. } in lanes {
+                // An atomic errand locks the slots that it names, and cannot ask for further keys in its middle.
+                let alone = is_alone || has_transactions && self.has_further && needs_further_keys(&commands);
+                // Nothing comes between the commands of an errand that has all keys.
+                let errand =
+                    Errand { db, commands, atomic: has_transactions && !alone, alone, ..Errand::default() };
+                self.plan(self.window.holder_of(slice), errand, offsets);
+            }
         }
-        schedule.end_window(self.window_end);
+        if let Some(Lane { commands, offsets, first_db: db, .. }) = messages {
+            self.schedule.push_barrier();
+            self.plan(0, Errand { db, commands, ..Errand::default() }, offsets);
+        }
+        self.schedule.end_window(self.window_end);
         self.window_bytes = 0;
+    }
+
+    /// Plans an errand for a core, whose commands begin at these offsets.
+    fn plan(&mut self, core: u8, errand: Errand, offsets: Vec<u64>) {
+        self.next_ticket += 1;
+        let (ticket, stops_at_error) = (self.next_ticket, !self.rules.skips);
+        let (is_import, product) = (self.imported.is_some(), self.product);
+        self.schedule.push_errand(
+            core,
+            Errand { ticket, stops_at_error, is_import, product, ..errand },
+            offsets,
+        );
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::harness::{Node, key_of};
 use apply::applier::{Applier, Rules, Step};
 use commands::facts::ActiveCores;
-use node::{FromControl, Ran, Random, ToControl, ToReplication};
+use node::{FromControl, Lane, Ran, Random, ToControl, ToReplication};
 use slot::Homes;
 use std::sync::Arc;
 
@@ -136,16 +136,19 @@ fn cores_seldom_wait_for_each_other() {
     }
 }
 
-/// Answers all errands that are due without running them. Returns the core of each, and how many commands it has.
+/// Answers all errands that are due without running them. Returns the core of each, or the slice of each of its lanes, and how many commands that has.
 fn pass_errands(applier: &mut Applier) -> Vec<(u8, usize)> {
     let steps: Vec<Step> = std::iter::from_fn(|| applier.poll_step()).collect();
     let pass = |step| {
         let Step::Run(core, errand) = step else { panic!("{step:?}") };
         assert!(!errand.alone);
-        applier.handle_ran(Ran { ticket: errand.ticket, errors: Default::default() }).expect("well formed");
-        (core, errand.commands.len())
+        applier.handle_ran(Ran { ticket: errand.ticket, ..Ran::default() }).expect("well formed");
+        match errand.lanes.is_empty() {
+            true => vec![(core, errand.commands.len())],
+            false => errand.lanes.iter().map(|lane| (lane.slice, lane.commands.len())).collect(),
+        }
     };
-    steps.into_iter().map(pass).collect()
+    steps.into_iter().flat_map(pass).collect()
 }
 
 #[test]
@@ -177,7 +180,7 @@ fn what_is_parsed_while_a_window_runs_takes_effect_after_it() {
     let Some(Step::Run(_, errand)) = applier.poll_step() else { panic!("the write is due") };
     assert!(applier.poll_step().is_none());
     assert_eq!((applier.problems().unknown, applier.stop(), applier.db()), (1, None, 0));
-    applier.handle_ran(Ran { ticket: errand.ticket, errors: Default::default() }).expect("well formed");
+    applier.handle_ran(Ran { ticket: errand.ticket, ..Ran::default() }).expect("well formed");
     assert!(matches!(applier.poll_step(), Some(Step::Acknowledge(9))));
     assert_eq!((applier.stop().is_some(), applier.db()), (true, 1));
 }
@@ -195,7 +198,7 @@ fn transactions_stay_whole_while_slices_move() {
         node.turn(0, |core| core.set_wanted_cores(1 + random.below(4) as u8));
         (0..random.below(5)).for_each(|_| _ = node.step());
         let Some(Step::Run(core, errand)) = applier.poll_step() else { panic!("the transaction is due") };
-        let ran = Ran { ticket: errand.ticket, errors: Default::default() };
+        let ran = Ran { ticket: errand.ticket, ..Ran::default() };
         node.turn(core, |core| core.handle_control(FromControl::Run(Box::new(errand))));
         let seen = node.say(random.below(4) as u8, &[b"MGET", a.as_bytes(), b.as_bytes()]);
         let values: Vec<&str> = seen.split('$').skip(1).map(str::trim).collect();
@@ -342,13 +345,12 @@ fn a_message_comes_when_the_writes_before_it_are_made() {
     write(&mut stream, &["PUBLISH", "news", "z"]);
     write(&mut stream, &["EXEC"]);
     applier.handle_bytes(&stream).expect("well formed");
-    let writes: Vec<Step> = std::iter::from_fn(|| applier.poll_step()).collect();
-    assert_eq!(writes.len(), 2, "one errand for each core: {writes:?}");
-    for step in writes {
-        let Step::Run(core, errand) = step else { panic!("{step:?}") };
-        assert!((0..errand.commands.len()).all(|at| errand.commands.args(at).get(0) == b"SET"), "{errand:?}");
-        node.control(core, FromControl::Run(Box::new(errand)));
+    let Some(Step::Run(core, errand)) = applier.poll_step() else { panic!("the writes are due") };
+    assert!(applier.poll_step().is_none() && errand.lanes.len() == 2, "one lane for each core: {errand:?}");
+    for Lane { commands, .. } in &errand.lanes {
+        assert!((0..commands.len()).all(|at| commands.args(at).get(0) == b"SET"), "{errand:?}");
     }
+    node.control(core, FromControl::Run(Box::new(errand)));
     for (_, told) in std::mem::take(&mut node.told) {
         if let ToControl::Replication(ToReplication::Ran(ran)) = told {
             applier.handle_ran(ran).expect("the stream is well formed");

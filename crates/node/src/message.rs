@@ -14,6 +14,7 @@ use crate::loans::mixed::Mixed;
 use crate::order::share::Commands;
 use crate::parking::{Instruction, MovingSlices, Progress};
 use crate::relocation::{MoveMessage, Newcomer};
+use crate::replication::lane::Lane;
 use crate::replication::own_keys::OwnKey;
 use crate::tours::all_keys::Running;
 use commands::budget::{self, Budget, NoRoom, SMALL};
@@ -46,6 +47,8 @@ pub enum Message {
     Done(Box<Batch>),
     /// Answer, to the owner of an entry: all commands of your share have run.
     Answered(Box<Commands>),
+    /// Answer, to the owner of a window, with the ticket of its errand: all commands of this lane have run.
+    LaneRan(Box<(u64, Lane)>),
     /// Answer, to the runner: your loan.
     Lent(Box<Lent>),
     /// Answer, to the home core: slots that were lent.
@@ -187,6 +190,7 @@ impl Message {
             Message::Told(answered) => Some(&mut answered.highest),
             Message::Slices(slices) => Some(&mut slices.highest),
             Message::Closed(_)
+            | Message::LaneRan(_)
             | Message::Parking(_)
             | Message::ParkingProgress(_)
             | Message::Frees(_)
@@ -266,6 +270,8 @@ pub enum Work {
     Migrate(Box<Moving>),
     /// All cores have told their part of its reply, which waits for what the control plane knows.
     Gathered(Box<Gathered>),
+    /// The batch is an errand whose commands are in these lanes.
+    Lanes(Vec<Lane>),
 }
 
 impl std::fmt::Debug for Work {
@@ -279,6 +285,7 @@ impl std::fmt::Debug for Work {
             Work::AtOnce => "takes no steps",
             Work::Migrate(_) => "migrates",
             Work::Gathered(_) => "is to be worded",
+            Work::Lanes(_) => "has lanes",
         })
     }
 }

@@ -238,10 +238,10 @@ impl CoreLog {
         self.floor = self.floor.max(highest);
     }
 
-    /// Notes that parts of a command that runs on several cores have to wait here. To be called before the part of the entry is
+    /// Notes that commands of an entry, or parts of them, have to wait here. To be called before the part of the entry is
     /// sealed.
     pub fn delay(&mut self, parts: u32) {
-        if self.wanted {
+        if self.wanted && !canary::is_planted(canary::Bug::LogPassesLateCommands) {
             self.late += parts;
         }
     }
@@ -251,6 +251,13 @@ impl CoreLog {
         if self.wanted {
             (self.owed, self.changed) = (self.owed + 1, true);
         }
+    }
+
+    /// Does the same as [`CoreLog::seal_part`] for commands. If they come too late, the log waits for them even if they have only
+    /// read: they may have seen a change with a higher number.
+    pub fn seal_commands(&mut self, number: u64, parts: u8) {
+        self.changed |= self.wanted;
+        self.seal_part(number, parts);
     }
 
     /// Seals this core's part of an entry. `parts` cores seal a part under this number.

@@ -10,8 +10,8 @@
 //! 2. The stream begins at a cut, which is the moment at which a snapshot was taken. The snapshot has the changes
 //!    before it: those with lower numbers than the cut's, and those before the cut in its own batch.
 //! 3. After every cut the stream names the database again, for replicas that begin to read there.
-//! 4. A core may be late with its part of an MSET. Then everything from the first part to the last becomes one
-//!    transaction, so that no replica shows or keeps a half. The wait is bounded by [`SPAN_BYTES`] and by two ticks.
+//! 4. A core may be late with a command of an entry, or with its part of an MSET. Then everything from that entry to the late
+//!    command becomes one transaction, a *span*. So the end of each unit in the stream is a state that a single thread could have had.
 
 use crate::log::{Sealed, Unit};
 use resp::{format_integer, write_command};
@@ -21,8 +21,6 @@ use std::collections::BTreeMap;
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 
-/// Bytes that are kept back for a late part at most, about.
-const SPAN_BYTES: usize = 1 << 20;
 /// The memory of a batch with up to so many bytes is kept, to join the next parts in it.
 const SPARE_BYTES: usize = 256 << 10;
 
@@ -80,11 +78,9 @@ pub struct Merge {
     db: Option<u16>,
     /// How many parts of entries that were passed are still to come.
     missing_parts: u32,
-    /// Whether batches wait for these parts.
-    awaits_parts: bool,
     is_stuck: bool,
-    /// The batches that wait so, as one, and how many ticks they have seen.
-    span: Option<(Sealed, u32)>,
+    /// The batches that wait for these parts, as one.
+    span: Option<Sealed>,
     /// A batch that is written. Its memory is likely to be in the cache.
     spare: Option<Sealed>,
 }
@@ -95,11 +91,6 @@ impl Merge {
         Merge { begin: Some(cut), ..Merge::default() }
     }
 
-    /// Sets whether batches wait for late parts. The transactions that result have keys of any slots.
-    pub fn awaiting_parts(self, awaits_parts: bool) -> Merge {
-        Merge { awaits_parts, ..self }
-    }
-
     /// Returns whether a core is late for long.
     pub fn is_stuck(&self) -> bool {
         self.is_stuck
@@ -108,11 +99,6 @@ impl Merge {
     /// Sets whether a core is late for long, so that waiting for its parts would only delay everything else.
     pub fn set_stuck(&mut self, is_stuck: bool) {
         self.is_stuck = is_stuck;
-    }
-
-    /// Notes that some time has passed. Returns whether [`Merge::poll`] may have more to write because of that.
-    pub fn handle_tick(&mut self) -> bool {
-        self.span.as_mut().map(|(_, ticks)| *ticks += 1).is_some()
     }
 
     /// Adds a batch, or a part of one, that a core has sealed.
@@ -148,6 +134,11 @@ impl Merge {
     /// Returns how many bytes the waiting batches have. They grow while one core is busy and the others write.
     pub fn waiting_bytes(&self) -> usize {
         self.early_bytes
+    }
+
+    /// Returns how many bytes are kept back for late parts.
+    pub fn span_bytes(&self) -> usize {
+        self.span.as_ref().map_or(0, |span| span.bytes.len())
     }
 
     /// Returns whether the stream has all parts of each change. It lacks some while a core is late.
@@ -215,17 +206,15 @@ impl Merge {
     /// Takes the next batch, together with those that bring its late parts.
     fn take_span(&mut self) -> Option<Sealed> {
         while let Some(sealed) = self.take_next() {
-            if self.span.is_none() && (self.is_whole() || !self.awaits_parts || self.is_stuck) {
+            if self.span.is_none() && (self.is_whole() || self.is_stuck) {
                 return Some(sealed);
             }
-            let (span, _) = self.span.get_or_insert_default();
-            extend_span(span, &sealed);
-            let has_cut = sealed.units.iter().any(|unit| unit.cut.is_some());
-            if span.bytes.len() >= SPAN_BYTES || has_cut || self.is_whole() {
-                return self.span.take().map(|(span, _)| span);
+            extend_span(self.span.get_or_insert_default(), &sealed);
+            if self.is_whole() || sealed.units.iter().any(|unit| unit.cut.is_some()) {
+                return self.span.take();
             }
         }
-        self.span.take_if(|(_, ticks)| *ticks >= 2).map(|(span, _)| span)
+        self.span.take_if(|_| self.is_stuck)
     }
 
     /// Takes the next batch, if all of its parts are there.
@@ -480,7 +469,7 @@ mod tests {
 
     /// Returns a merge that keeps one half of a command back, in database 0.
     fn with_half() -> Merge {
-        let mut merge = Merge::starting_at(1).awaiting_parts(true);
+        let mut merge = Merge::starting_at(1);
         merge.push(sealed(1, &[cut(1), commands(0, &["first "])]));
         drain(&mut merge);
         merge.push(Sealed { parts: 2, ..sealed(2, &[commands(0, &["half "])]) });
@@ -502,16 +491,11 @@ mod tests {
     }
 
     #[test]
-    fn the_wait_for_a_late_part_ends_with_time_size_or_a_cut() {
+    fn the_wait_for_a_late_part_ends_only_with_a_stuck_core_or_a_cut() {
         let mut merge = with_half();
-        for written in ["", "half {2}"] {
-            assert!(merge.handle_tick());
-            assert_eq!(drain(&mut merge), written);
-        }
-        assert!(!merge.handle_tick() && !merge.is_whole());
-
-        let mut merge = with_half();
-        merge.push(sealed(3, &[commands(0, &[&"x".repeat(SPAN_BYTES)])]));
+        merge.push(sealed(3, &[commands(0, &[&"x".repeat(8 << 20)])]));
+        assert_eq!((drain(&mut merge).as_str(), merge.span_bytes()), ("", "half ".len() + (8 << 20)));
+        merge.set_stuck(true);
         assert!(drain(&mut merge).ends_with("EXEC\r\n{3}"));
 
         let mut merge = with_half();

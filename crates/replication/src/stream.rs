@@ -14,6 +14,8 @@ use crate::{History, Merge, Offsets, Passed, ReplicationId};
 
 /// Bytes of the log that may wait for a busy core. When there are more, writes wait as well.
 const LOG_WAITING: usize = 256 << 20;
+/// The same for a late command. All these bytes become one transaction, and new late commands would prolong it without end.
+const LOG_IN_SPAN: usize = 1 << 20;
 
 /// A point of the stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -86,9 +88,11 @@ impl Stream {
         self.merge.is_none() || self.passed >= number
     }
 
-    /// Returns whether too much of the log waits for a busy core, or more than `most` bytes.
+    /// Returns whether too much of the log waits for a busy core or a late command, or more than `most` bytes.
     pub fn is_behind(&self, most: usize) -> bool {
-        self.merge.as_ref().is_some_and(|merge| merge.waiting_bytes() > LOG_WAITING.min(most))
+        let is_behind =
+            |merge: &Merge| merge.waiting_bytes() > LOG_WAITING.min(most) || merge.span_bytes() > LOG_IN_SPAN;
+        self.merge.as_ref().is_some_and(is_behind)
     }
 
     /// Takes a batch that a core has sealed.
@@ -98,7 +102,8 @@ impl Stream {
         }
     }
 
-    /// Sets whether the stream goes on without the late parts of changes. Returns what readers learn by that.
+    /// Sets whether the stream goes on without the late parts of changes. Returns what readers learn by that, before
+    /// [`Stream::poll_cut`] gives them what was kept back.
     pub fn set_stuck(&mut self, is_stuck: bool) -> Option<Appended<'static>> {
         let (position, merge) = (self.position(), self.merge.as_mut()?);
         let gives_up = is_stuck && !merge.is_stuck() && !merge.is_whole();
@@ -205,7 +210,7 @@ mod tests {
     fn readers_wait_for_a_late_part_unless_its_core_is_stuck() {
         let mut stream = begun();
         stream.handle_sealed(Sealed { late: 1, ..change(2, 5) });
-        assert_eq!(whole(&mut stream), [None]);
+        assert_eq!(whole(&mut stream), []);
         assert_eq!(stream.set_stuck(true), Some(Appended::Whole(stream.position(), Some(0))));
         assert_eq!(stream.set_stuck(true), None);
         stream.handle_sealed(change(3, 5));
@@ -213,6 +218,17 @@ mod tests {
         assert_eq!(stream.set_stuck(false), None);
         stream.handle_sealed(change(4, 5));
         stream.handle_sealed(Sealed { completes: 1, ..change(5, 5) });
-        assert_eq!(whole(&mut stream), [None, Some(5)]);
+        assert_eq!(whole(&mut stream), [Some(5)]);
+    }
+
+    #[test]
+    fn the_log_is_behind_while_much_waits_for_a_late_command() {
+        let mut stream = begun();
+        stream.handle_sealed(Sealed { late: 1, ..change(2, LOG_IN_SPAN) });
+        assert_eq!((whole(&mut stream), stream.is_behind(usize::MAX)), (vec![], false));
+        stream.handle_sealed(change(3, 1));
+        assert_eq!((whole(&mut stream), stream.is_behind(usize::MAX)), (vec![], true));
+        stream.handle_sealed(Sealed { completes: 1, ..change(4, 1) });
+        assert_eq!((whole(&mut stream), stream.is_behind(usize::MAX)), (vec![Some(4)], false));
     }
 }

@@ -214,29 +214,24 @@ impl OwnedBatch {
         self.bytes.reserve(bytes);
     }
 
-    /// Appends a command. Big values are shared, and everything else is copied.
-    pub fn push(&mut self, args: Args<'_>) {
-        self.push_args((0..args.len()).map(|i| (args.get(i), args.shared(i))));
-    }
-
-    /// Appends a command of a batch that was parsed from `buffer`. If all of its bytes are in the buffer, they are
-    /// copied in one piece.
+    /// Appends a command. Big values are shared, and everything else is copied: in one piece, if all arguments are in their buffer.
     #[inline]
-    pub fn push_from(&mut self, batch: &Batch, buffer: &[u8], command: usize) {
-        let frame = batch.frames[command];
-        let first = frame.first_arg as usize;
-        let args = &batch.args[first..first + frame.argc as usize];
-        let (from, to) = (frame.start as usize, frame.end as usize);
-        let at = self.bytes.len();
-        if args.iter().any(|arg| arg.kind() != 0) || at + to - from > crate::MAX_OFFSET {
-            return self.push(batch.args(buffer, command));
+    pub fn push(&mut self, args: Args<'_>) {
+        let Args { buffer, args: all, .. } = args;
+        let (from, to, at) = (all[0].range().start, all[all.len() - 1].range().end, self.bytes.len());
+        if all.iter().any(|arg| arg.kind() != 0) || at + to - from > crate::MAX_OFFSET {
+            return self.push_some(args, 0..args.len());
         }
         self.bytes.extend_from_slice(&buffer[from..to]);
-        let first_arg = self.batch.args.len() as u32;
+        let (first_arg, argc) = (self.batch.args.len() as u32, all.len() as u32);
         let moved = |arg: &Arg| Arg { start: (arg.start as usize - from + at) as u32, len: arg.len };
-        self.batch.args.extend(args.iter().map(moved));
-        let end = self.bytes.len() as u32;
-        self.batch.frames.push(CommandFrame { start: at as u32, end, first_arg, argc: frame.argc });
+        self.batch.args.extend(all.iter().map(moved));
+        self.batch.frames.push(CommandFrame {
+            start: at as u32,
+            end: self.bytes.len() as u32,
+            first_arg,
+            argc,
+        });
     }
 
     /// Appends a command under another name.

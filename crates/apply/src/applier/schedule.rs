@@ -7,8 +7,7 @@
 //! Nothing behind a barrier is handed out before all errands in front of it have ended.
 
 use super::Step;
-use super::window::Source;
-use node::Errand;
+use node::{Errand, Source};
 use std::collections::VecDeque;
 
 enum Planned {

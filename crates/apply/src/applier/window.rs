@@ -1,18 +1,20 @@
-//! Puts one window of the stream together: decides which core runs each command.
+//! Puts one window of the stream together: gives each command a lane.
 //!
 //! ```text
-//!     SET a | SET b | PUBLISH x | SET c | PUBLISH y   -->   core 0: SET a, SET c    then core 0: PUBLISH x, PUBLISH y
-//!                                                           core 1: SET b
+//!     SET a | SET b | PUBLISH x | MSET c d | PUBLISH y   -->   slice 0: SET a, MSET c    then: PUBLISH x, PUBLISH y
+//!                                                              slice 1: SET b, MSET d
 //! ```
 //!
-//! 1. A window is divided by one table of homes, so no two of its errands have the same slot. If the table is outdated, the errands
-//!    travel, and each key still gets its commands in their order.
-//! 2. A published message stays among the writes while one core has all of them. Otherwise it runs when all cores are done.
+//! 1. Each slice has a lane, so a window stays right wherever slices move. The table of homes only tells where to send it.
+//! 2. While one core has all slices, or takes all keys for the window, there is only one lane.
+//! 3. A published message stays among the writes of such a lane. Otherwise it runs when all lanes are done.
 
-use resp::{Args, OwnedBatch};
+use super::WINDOW;
+use node::{Lane, Source};
+use resp::Args;
 use slot::{Homes, ones};
 
-/// A window is full when one core has so many commands, or when all cores together have so many.
+/// A window is full when it has so many commands for each active core, or so many in all.
 const COMMANDS_OF_CORE: usize = 1024;
 const COMMANDS: usize = 8 * COMMANDS_OF_CORE;
 /// Commands that one core runs with all keys of the node, about. Readers wait for less than a millisecond.
@@ -21,143 +23,162 @@ const ALONE: usize = 256;
 /// If the first command of a lane has an argument of this length, the lane gets room for its part of the window at once.
 const LONG_ARGUMENT: usize = 1 << 10;
 
-/// Where a command stands in the stream, and the database in which it runs.
-#[derive(Clone, Copy, Debug)]
-pub struct Source {
-    pub db: u16,
-    pub offset: u64,
-}
-
-/// The commands of one errand.
-#[derive(Debug, Default)]
-pub struct Lane {
-    pub commands: OwnedBatch,
-    /// Where each command begins in the stream.
-    pub offsets: Vec<u64>,
-    /// The database of the first and that of the last command.
-    pub first_db: u16,
-    db: u16,
+/// What a window has, when it has ended.
+pub struct Closed {
+    /// The lanes that have commands.
+    pub lanes: Vec<Lane>,
+    /// The messages that run after them.
+    pub messages: Option<Lane>,
+    /// Whether one core runs the only lane with all keys of the node.
+    pub is_alone: bool,
     /// Whether there are transactions among the commands.
     pub has_transactions: bool,
-}
-
-impl Lane {
-    fn push(&mut self, Source { db, offset }: Source, args: Args<'_>) {
-        if self.commands.is_empty() {
-            (self.first_db, self.db) = (db, db);
-        }
-        if self.db != db {
-            self.db = db;
-            self.commands.push(OwnedBatch::of(&[b"SELECT", db.to_string().as_bytes()]).args(0));
-        }
-        self.commands.push(args);
-        self.offsets.resize(self.commands.len(), offset);
-    }
 }
 
 /// The window that is being put together.
 pub struct Window {
     homes: Homes,
-    /// By core: the slices that it holds, and its commands.
-    held: Vec<u64>,
+    /// By slice.
     lanes: Vec<Lane>,
-    /// The cores that have commands, one bit each.
+    /// Lanes that have run, for their memory.
+    spares: Vec<Lane>,
+    /// The lanes that have commands, one bit each.
     used: u64,
-    /// Whether core 0 runs all commands, with all keys of the node.
     is_alone: bool,
-    /// The published messages that wait for the writes of several cores.
+    has_transactions: bool,
     messages: Lane,
     commands: usize,
-    /// The number of commands in the longest lane.
-    longest: usize,
+    /// The number of commands at which the window is full.
+    most: usize,
 }
 
 impl Window {
     /// Returns an empty window for a node with so many cores.
     pub fn new(homes: Homes, cores: u8) -> Window {
         Window {
-            held: (0..cores).map(|core| homes.slices_of(core)).collect(),
+            most: most_commands(&homes),
             homes,
             lanes: (0..cores).map(|_| Lane::default()).collect(),
+            spares: Vec::new(),
             used: 0,
             is_alone: false,
+            has_transactions: false,
             messages: Lane::default(),
             commands: 0,
-            longest: 0,
         }
     }
 
     /// Returns whether the window has no command.
     pub fn is_empty(&self) -> bool {
-        self.used == 0
-    }
-
-    /// Returns whether one core runs the window with all keys of the node.
-    pub fn is_alone(&self) -> bool {
-        self.is_alone
+        self.commands == 0
     }
 
     /// Returns whether the window has as many commands as other work on the cores may wait for.
-    pub fn is_full(&self, has_readers: bool) -> bool {
-        let most = if self.is_alone && has_readers { ALONE } else { COMMANDS_OF_CORE };
-        self.longest >= most || self.commands >= COMMANDS
+    #[inline]
+    pub fn is_full(&self) -> bool {
+        self.commands >= self.most
     }
 
-    /// Returns the table by which the window is divided.
-    pub fn homes(&self) -> &Homes {
-        &self.homes
+    /// Returns whether all commands go into the first lane, whatever their keys are.
+    #[inline]
+    pub fn has_one_lane(&self) -> bool {
+        self.is_alone || self.homes.are_all_at(0)
     }
 
-    /// Returns the core that runs a command on these slices, of which there is at least one. Returns `None` if several cores have them.
-    pub fn core_of(&self, slices: u64) -> Option<u8> {
-        if self.is_alone {
-            return Some(0);
+    /// Returns the core that has held a slice when the window began.
+    pub fn holder_of(&self, slice: u8) -> u8 {
+        self.homes.of_slice(slice)
+    }
+
+    /// Returns the lane of a command on these slices, of which there is at least one. Returns `None` if it needs several.
+    #[inline]
+    pub fn lane_of(&self, slices: u64) -> Option<u8> {
+        match self.has_one_lane() {
+            true => Some(0),
+            false => slices.is_power_of_two().then_some(slices.trailing_zeros() as u8),
         }
-        let core = self.homes.of_slice(slices.trailing_zeros() as u8);
-        (slices & !self.held[usize::from(core)] == 0).then_some(core)
     }
 
-    /// Lets one core run the window with all keys, and returns that core. Returns `None` if the window has commands already.
-    pub fn take_all_keys(&mut self) -> Option<u8> {
-        self.is_alone |= self.is_empty();
+    /// Lets one core run the window with all keys, and returns its lane. Returns `None` if the window has commands already.
+    pub fn take_all_keys(&mut self, has_readers: bool) -> Option<u8> {
+        if self.is_empty() {
+            (self.is_alone, self.most) = (true, if has_readers { ALONE } else { COMMANDS_OF_CORE });
+        }
         self.is_alone.then_some(0)
     }
 
-    /// Notes that a transaction follows for a core.
-    pub fn begin_transaction(&mut self, core: u8) {
-        self.used |= 1 << core;
-        self.lanes[usize::from(core)].has_transactions = true;
+    /// Notes that a transaction follows.
+    pub fn begin_transaction(&mut self) {
+        self.has_transactions = true;
     }
 
-    /// Saves the copies of a lane that grows by doubling. The window will have about `bytes` more, from this command on.
-    pub fn make_room(&mut self, core: u8, args: Args<'_>, bytes: usize) {
-        let commands = &mut self.lanes[usize::from(core)].commands;
-        if commands.is_empty() && args.iter().any(|arg| arg.len() >= LONG_ARGUMENT) {
-            commands.reserve(bytes / self.homes.holders().count_ones() as usize);
+    /// Adds a command to a lane. The window will have about `bytes_left` more, from this command on.
+    #[inline]
+    pub fn push(&mut self, lane: u8, source: Source, args: Args<'_>, bytes_left: usize) {
+        if self.used & 1 << lane == 0 {
+            self.open(lane, args, bytes_left);
         }
+        self.lanes[usize::from(lane)].push(source, args);
+        self.commands += 1;
     }
 
-    /// Adds a command for a core.
-    pub fn push(&mut self, core: u8, source: Source, args: Args<'_>) {
-        self.used |= 1 << core;
-        let lane = &mut self.lanes[usize::from(core)];
-        lane.push(source, args);
-        (self.commands, self.longest) = (self.commands + 1, self.longest.max(lane.commands.len()));
+    /// Adds these arguments of a command such as MSET to a lane, as a command of their own.
+    pub fn push_part(&mut self, lane: u8, source: Source, args: Args<'_>, part: std::ops::Range<usize>) {
+        if self.used & 1 << lane == 0 {
+            self.open(lane, args, 0);
+        }
+        self.lanes[usize::from(lane)].push_part(source, args, part);
+        self.commands += 1;
+    }
+
+    /// Begins a lane. Room for long commands saves the copies of a lane that grows by doubling.
+    #[cold]
+    fn open(&mut self, slice: u8, first: Args<'_>, bytes_left: usize) {
+        let mut lane = self.spares.pop().unwrap_or_default();
+        lane.slice = slice;
+        if first.iter().any(|arg| arg.len() >= LONG_ARGUMENT) {
+            lane.commands.reserve(bytes_left / if self.has_one_lane() { 1 } else { self.lanes.len() });
+        }
+        self.used |= 1 << slice;
+        self.lanes[usize::from(slice)] = lane;
     }
 
     /// Adds a command that publishes a message.
     pub fn push_message(&mut self, source: Source, args: Args<'_>) {
-        if self.used.count_ones() <= 1 {
-            return self.push(ones(self.used).next().unwrap_or(0), source, args);
+        if self.has_one_lane() {
+            return self.push(0, source, args, 0);
         }
         self.messages.push(source, args);
-        (self.commands, self.longest) = (self.commands + 1, self.longest.max(self.messages.commands.len()));
+        self.commands += 1;
     }
 
-    /// Empties the window. Calls `each` with the commands of each core, and returns the messages that run after them.
-    pub fn close(&mut self, mut each: impl FnMut(u8, Lane)) -> Option<Lane> {
-        ones(self.used).for_each(|core| each(core, std::mem::take(&mut self.lanes[usize::from(core)])));
-        (self.used, self.is_alone, self.commands, self.longest) = (0, false, 0, 0);
-        (!self.messages.commands.is_empty()).then(|| std::mem::take(&mut self.messages))
+    /// Empties the window.
+    pub fn close(&mut self) -> Closed {
+        let take = |slice| std::mem::take(&mut self.lanes[usize::from(slice)]);
+        let lanes = ones(std::mem::take(&mut self.used)).map(take).collect();
+        (self.commands, self.most) = (0, most_commands(&self.homes));
+        Closed {
+            lanes,
+            messages: (!self.messages.commands.is_empty()).then(|| std::mem::take(&mut self.messages)),
+            is_alone: std::mem::take(&mut self.is_alone),
+            has_transactions: std::mem::take(&mut self.has_transactions),
+        }
     }
+
+    /// Keeps a lane that has run for a later window. All spare lanes together have the memory of a few windows at most.
+    pub fn reuse(&mut self, mut lane: Lane) {
+        if self.spares.len() < self.lanes.len() && lane.commands.memory() <= 4 * WINDOW / self.lanes.len() {
+            lane.clear();
+            self.spares.push(lane);
+        }
+    }
+
+    /// Frees the spare lanes.
+    pub fn shrink(&mut self) {
+        self.spares.clear();
+    }
+}
+
+fn most_commands(homes: &Homes) -> usize {
+    COMMANDS.min(homes.holders().count_ones() as usize * COMMANDS_OF_CORE)
 }

@@ -71,6 +71,8 @@ pub struct NodeFacts {
     pub audience: Arc<crate::state::subscribers::Audience>,
     /// The slots for which a command is under way that publishes.
     pub marked_slots: Arc<MarkedSlots>,
+    /// The slots with a huge value that a snapshot may have yet to read.
+    pub huge_slots: Arc<MarkedSlots>,
     /// How far the indexes are built, and their memory.
     pub index_status: Arc<crate::state::search::IndexStatus>,
     /// The cursors of FT.AGGREGATE.

@@ -42,6 +42,7 @@ impl Core {
             Work::Migrate(moving) => return self.migrate_some(batch, moving),
             Work::Script => return self.keep_script(batch),
             Work::Restored(_) | Work::AtOnce => unreachable!("it runs as any other"),
+            Work::Lanes(_) => unreachable!("it becomes an entry"),
             Work::Gathered(_) => unreachable!("it is at its connection"),
         };
         let unbegun = |mut batch: Box<Batch>| {

@@ -55,6 +55,7 @@ use crate::flow::FlowControl;
 use crate::flow::limit::ClientLimit;
 use crate::ids::{ConnId, Names};
 use crate::large_values::busy::Busy;
+use crate::large_values::huge_slots::HugeSlots;
 use crate::large_values::migrate::Migrations;
 use crate::loans::Loans;
 use crate::memory::Memory;
@@ -157,6 +158,7 @@ pub struct Core {
     pub(crate) publishers: Publishers,
     /// Keys whose writes wait.
     pub(crate) busy: Busy,
+    pub(crate) huge_slots: HugeSlots,
     pub(crate) migrations: Migrations,
     pub(crate) memory: Memory,
     pub(crate) client_limit: ClientLimit,
@@ -243,6 +245,7 @@ impl Core {
             hearing: hearing::Hearing::default(),
             publishers: Publishers::default(),
             busy: Busy::default(),
+            huge_slots: HugeSlots::default(),
             migrations: Migrations::default(),
             memory: Memory::new(setup.core, setup.cores),
             client_limit: ClientLimit::default(),
@@ -394,6 +397,7 @@ impl Core {
             Message::Tour(tour) => self.visit(tour),
             Message::Done(batch) => self.batch_is_home(batch),
             Message::Answered(commands) => self.share_answered(from, commands),
+            Message::LaneRan(ran) => self.lane_has_run(ran.0, ran.1),
             Message::Lent(lent) => self.borrow(from, *lent),
             Message::Return(returned) => self.take_back(*returned),
             Message::Closed(closed) => self.closed_for_tour(*closed),
@@ -497,6 +501,7 @@ impl Core {
         self.publish();
         self.relocation.show(self.connections.len());
         self.pass_on_requests();
+        self.huge_slots.review(&self.engine, || self.homes.slices_of(self.id));
         debug_assert!(
             !self.engine.keyspace.has_expired(),
             "the removal of an expired key is logged in its turn"

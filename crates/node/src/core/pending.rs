@@ -21,7 +21,7 @@ impl Core {
         use Delays::{Parking, Rest, Stop};
         let waits = |queue| self.parked.has(queue);
         let all = [
-            ("entries", Parking, !self.entries.is_empty()),
+            ("entries", Parking, !self.entries.is_empty() || !self.order.windows.are_over()),
             ("loans", Parking, !self.loans.are_over()),
             ("tours", Parking, self.tours.has_own()),
             ("a script", Parking, self.engine.has_script()),

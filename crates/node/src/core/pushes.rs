@@ -180,7 +180,7 @@ impl Core {
 
     /// Starts an errand. A core that has been busy gets one before it has read what its clients have sent meanwhile.
     pub(crate) fn start_errand(&mut self, errand: Errand) {
-        let batch = errand.start(self.id, self.cores);
+        let batch = errand.start(self.id);
         match !self.is_loading() && self.publishers.handle_errand(batch.conn, &batch.commands, &self.engine) {
             true => self.park(batch, Wait::Subscribers),
             false => self.departures.push_back(batch),

@@ -178,6 +178,7 @@ impl Core {
     pub fn is_short_errand(&self, errand: &Errand, now: Now) -> bool {
         let is_free = |slot| self.homes.of(slot) == self.id && !self.waiters.has_slot(slot);
         !errand.alone
+            && errand.lanes.is_empty()
             && !errand.is_import
             && !publishes_events(&self.engine)
             && self.is_at_rest(now)

@@ -243,7 +243,9 @@ impl Core {
         if has_changed_databases {
             self.waiters.follow_replacements(self.engine.keyspace.replacements());
         }
-        if has_changed_databases || self.engine.keyspace.has_touched() {
+        // A blocked reader of a replica must not see half of a transaction. It is served when the errand has run.
+        let is_midway = || how.at_once && session.stream.is_some();
+        if has_changed_databases || self.engine.keyspace.has_touched() && !is_midway() {
             self.wake_waiters();
         }
         outcome

@@ -72,6 +72,9 @@ impl Core {
             return self.go_home(batch);
         }
         log_backlog::limit_turn(&mut self.engine);
+        if batch.atomic && batch.has_lanes() {
+            return self.enter_lanes(batch);
+        }
         if batch.atomic && self.must_lock(&batch) {
             return self.ask_locks(batch);
         }

@@ -4,5 +4,6 @@ pub(crate) mod needs;
 pub(crate) mod prepare;
 
 pub(crate) mod busy;
+pub(crate) mod huge_slots;
 pub(crate) mod jobs;
 pub(crate) mod migrate;

@@ -229,6 +229,7 @@ impl Core {
     pub(crate) fn has_taken(&mut self, taker: u64) {
         match self.loans.remove_taker(taker) {
             Taker::Loan(loan) => self.lend_now(loan),
+            Taker::Lane(number) => self.resume_lane(number),
             Taker::Command(delayed, slots) => {
                 self.run_delayed(delayed, true);
                 self.locks.release(slots.into_iter());

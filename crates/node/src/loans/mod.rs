@@ -73,6 +73,8 @@ pub enum Taker {
     Loan(Arc<Loan>),
     /// A command of a share, and its slots.
     Command(Delayed, Vec<Slot>),
+    /// The late commands of a lane, by its number.
+    Lane(u64),
 }
 
 /// The loans of one core.

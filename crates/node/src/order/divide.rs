@@ -21,11 +21,13 @@
 //! 6. Where replies are bounded, only the reads behind the last write can be put off for room (`order.rs`). So a write is divided together
 //!    with only a few earlier commands that may have long replies, by the size of the node's largest collection. For a client whose
 //!    replies were long lately, that is none.
+//! 7. The log waits for a late write. So none is divided whose slot has a huge value that a snapshot may have yet to read.
 
 use crate::clients::connection::{Connection, Whereabouts};
 use crate::clients::scratch::Scratch;
 use crate::core::Core;
 use crate::core::plan::{Detour, Plan};
+use crate::large_values::huge_slots;
 use crate::order::prefetch;
 use crate::order::share::{Commands, Member, Piece, Section, Share, Task};
 use crate::waits::{Event, Queue};
@@ -200,6 +202,7 @@ impl Core {
         let is_calm = self.is_calm();
         let has_listeners = self.engine.effects().is_listening() || session.tracker.is_some();
         let (mut homes, mut last_script) = (0, None);
+        let huge_slots = Some(&self.engine.facts().node.huge_slots).filter(|slots| slots.has(None));
         let is_bounded = self.engine.reply_room().is_bounded();
         let (most_long, mut long) = (self.flow.unchecked_commands(&connection.flow), 0);
         for (i, found) in scratch.found.iter().enumerate().skip(from) {
@@ -217,6 +220,7 @@ impl Core {
                 && (row.ends_at_once()
                     || is_single && self.may_divide_script(session, (index, row), args, &mut last_script))
                 && (is_single || row.joined.is_some() && row.has_whole_groups(args))
+                && !huge_slots.is_some_and(|slots| huge_slots::may_change(slots, row, args))
                 && (self.engine.serves(row, args, slot) || self.may_divide_in_cluster(row, args, slot));
             let request = Request::of_client((index, row), args, Some(slot), KeysAre::NotSought);
             let waits_here = || {
@@ -351,6 +355,9 @@ impl Core {
             self.show_divided(&connection.session, bytes, scratch, from..until);
         }
         let only_reads_from = self.only_reads_from(&scratch.found[..until]);
+        // A read in front of a write may be late, too. The write must not reach a replica before what that read has seen.
+        let is_write = |found: &Found| found.row.is_some_and(|(_, row)| row.may_write());
+        let logged_until = scratch.found[..until].iter().rposition(is_write).map_or(0, |at| at + 1);
         for (i, found) in scratch.found[..until].iter().enumerate().skip(from) {
             let (Some((index, row)), Some((at, place))) = (found.row, found.first) else {
                 unreachable!("it has a key")
@@ -364,15 +371,15 @@ impl Core {
                 }
             }
             if !row.has_always_one_key() && !row.is_single_key(args()) {
-                self.join(&mut entry, args(), found, i >= only_reads_from);
+                self.join(&mut entry, args(), found, i >= only_reads_from, i < logged_until);
                 continue;
             }
             let home = self.homes.of(place.slot);
             let share = entry.shares[usize::from(home)].as_mut().expect("just made");
-            share.batch.push_from(&scratch.batch, bytes, i);
+            share.batch.push(args());
             let tag = entry.sources.len() as u32 + 1;
             share.pieces.push(Piece::new(index, at, place, tag, false).with_put_off(i >= only_reads_from));
-            share.parts |= u8::from(row.may_write());
+            share.parts |= u8::from(i < logged_until);
             entry.sources.push(Source::Core(home));
         }
         let rest = (until < scratch.found.len()).then(|| scratch.batch.to_owned(bytes, until));
@@ -419,8 +426,15 @@ impl Core {
         self.pass_on(session.id);
     }
 
-    /// Gives each core its keys of one command.
-    fn join(&mut self, entry: &mut Entry, args: Args<'_>, found: &Found, may_be_put_off: bool) {
+    /// Gives each core its keys of one command. If it `is_logged`, these cores seal a part of the entry.
+    fn join(
+        &mut self,
+        entry: &mut Entry,
+        args: Args<'_>,
+        found: &Found,
+        may_be_put_off: bool,
+        is_logged: bool,
+    ) {
         let (Some((index, row)), tag) = (found.row, entry.sources.len() as u32 + 1) else {
             unreachable!("it was planned")
         };
@@ -437,7 +451,7 @@ impl Core {
             let key = keys.map(|(key, _)| first + key * step).next().expect("it has one there");
             let place = self.engine.keyspace.locate(args.get(key));
             share.pieces.push(Piece::new(index, first, place, tag, is_counted).with_put_off(may_be_put_off));
-            share.parts |= u8::from(row.is_write());
+            share.parts |= u8::from(is_logged);
             is_counted = true;
         }
         entry.sources.push(match (homes.count_ones(), row.joined) {

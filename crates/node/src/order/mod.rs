@@ -7,7 +7,8 @@
 //! 1. Before a core runs a command, it has done its shares of all entries that had a place when the command came: whoever
 //!    sent it may have seen what they did.
 //! 2. Shares are done in the order of their places, each whole, but for commands whose slot is lent or whose key is busy.
-//!    These are done when that is over, before any later command on the slot, and alone are late.
+//!    These are done when that is over, before any later command on the slot, and alone are late. The log waits for them, if their
+//!    client's write may stand behind them (`replication::merge`).
 //! 3. What stands in the order is not held back by pauses, held writes or a long log: the owner has asked before. A
 //!    command that this core refuses for itself (moved, out of memory, read only) takes no other with it.
 //! 4. A core that a script or a tour has closed still delivers pushes, which touch no key. Its clients go on with other cores,
@@ -16,6 +17,7 @@
 //!    drops the replies from the first such read on, and runs these commands again.
 
 pub(crate) mod divide;
+pub mod lanes;
 pub(crate) mod prefetch;
 pub mod share;
 
@@ -55,6 +57,7 @@ pub(crate) struct Order {
     /// Shares with commands that are late, and how many these are.
     kept: HashMap<u64, (Box<Commands>, usize)>,
     last_kept: u64,
+    pub windows: lanes::Windows,
     /// The session in whose name commands of other cores run.
     guest: Option<Box<Session>>,
     /// A tour has visited this core, which opens with the next turn. Whoever waited for that comes after the shares that
@@ -70,7 +73,13 @@ pub(crate) struct Order {
 impl Order {
     /// Whether commands of shares wait although their place has passed.
     pub fn has_late_commands(&self) -> bool {
-        !self.kept.is_empty()
+        !self.kept.is_empty() || self.windows.has_late()
+    }
+
+    /// Returns a number under which a share can be kept.
+    fn next_kept(&mut self) -> u64 {
+        self.last_kept += 1;
+        self.last_kept
     }
 
     /// Whether the next share stands behind everything that the overdue waiters may have seen.
@@ -105,7 +114,7 @@ impl Order {
 
     /// Whether nothing waits.
     pub fn is_empty(&self) -> bool {
-        self.waiting.is_empty() && self.kept.is_empty()
+        self.waiting.is_empty() && !self.has_late_commands()
     }
 }
 
@@ -190,6 +199,7 @@ impl Core {
     fn do_share(&mut self, place: Place, task: Task) {
         match task {
             Task::Commands(commands) => self.run_commands(place, commands),
+            Task::Lanes(lanes) => self.run_lanes(*lanes),
             Task::Lend(loan) => self.lend(loan),
             Task::Close(closing) => match self.engine.gates().busy_script {
                 Some(is_function) => {
@@ -214,7 +224,7 @@ impl Core {
         if commands.owner != self.id {
             self.engine.totals_mut().commands_from_cores += commands.batch.len() as u64;
         }
-        let (share, mut late) = (self.order.last_kept + 1, 0);
+        let (share, mut late) = (self.order.next_kept(), 0);
         self.engine.stopwatch.begin();
         self.engine.take_slow_entry();
         let (count, mut next) = (commands.batch.len(), 0);
@@ -252,7 +262,7 @@ impl Core {
                 // At once: a later command on the same key has to wait behind it.
                 let parts = self.delay(&mut commands, &mut guest, Delayed { share, command: i }, why, false);
                 late += parts;
-                if commands.parts > 0 && commands.pieces[i].row().joined.is_some() {
+                if commands.parts > 0 {
                     self.engine.log.delay(parts as u32);
                 }
             }
@@ -270,12 +280,11 @@ impl Core {
         match commands.parts {
             // Reads may have removed expired keys.
             0 => self.engine.log.drop_tags(),
-            parts => self.engine.log.seal_part(place.number(), parts),
+            parts => self.engine.log.seal_commands(place.number(), parts),
         }
         if late == 0 {
             return self.answer_share(commands);
         }
-        self.order.last_kept = share;
         self.order.kept.insert(share, (commands, late));
     }
 
@@ -414,6 +423,9 @@ impl Core {
 
     /// Runs a command of a kept share, whose turn has come. If it `has_slots`, no lock concerns it.
     pub(crate) fn run_delayed(&mut self, delayed: Delayed, has_slots: bool) {
+        if self.order.windows.keeps(delayed.share) {
+            return self.resume_lane(delayed.share);
+        }
         let (mut commands, mut missing) =
             self.order.kept.remove(&delayed.share).expect("it is kept for this");
         let mut guest = self.order.guest.take().unwrap_or_else(|| Box::new(Session::nobody()));
@@ -429,20 +441,20 @@ impl Core {
             self.run_numbered(&mut guest, &mut reply, args, (&piece, &piece.found()), piece.how(), has_slots);
         commands.slow.extend(self.engine.take_slow_entry().map(|entry| (delayed.command, entry)));
         missing -= 1;
-        let is_joined = commands.parts > 0 && piece.row().joined.is_some();
+        let is_awaited = commands.parts > 0;
         match result {
             Err(why) => {
                 let parts = self.delay(&mut commands, &mut guest, delayed, why, has_slots);
                 missing += parts;
                 match parts.checked_sub(1) {
-                    Some(more) if is_joined => self.engine.log.delay(more as u32),
-                    None if is_joined => self.engine.log.complete(),
+                    Some(more) if is_awaited => self.engine.log.delay(more as u32),
+                    None if is_awaited => self.engine.log.complete(),
                     _ => {}
                 }
             }
             Ok(()) => {
                 commands.late.push((delayed.command, reply));
-                if is_joined {
+                if is_awaited {
                     self.engine.log.complete();
                 }
             }

@@ -5,12 +5,13 @@
 //! stage by stage.
 
 use crate::order::share::{Commands, Piece};
+use engine::Found;
 use keyspace::{Keyspace, Place};
 use resp::{Arg, CommandFrame, Mark};
 use smallvec::SmallVec;
 
 /// Commands whose keys are brought into the cache together.
-const TOGETHER: usize = 64;
+pub const TOGETHER: usize = 64;
 const CACHE_LINE: usize = 64;
 /// Bytes that are fetched of a list. The processor fetches the rest of a longer one by itself while it is read.
 const START: usize = 16 * CACHE_LINE;
@@ -81,6 +82,19 @@ pub fn keys<'a>(keyspace: &Keyspace, shares: impl Iterator<Item = &'a mut Comman
             break;
         }
     }
-    places.iter().for_each(|&(db, place)| keyspace.prefetch_entry(db, place));
-    places.iter().for_each(|&(db, place)| keyspace.prefetch_record(db, place));
+    records(keyspace, places.iter().copied());
+}
+
+/// Prefetches the first key of each of these commands.
+pub fn first_keys(keyspace: &Keyspace, db: u16, commands: &[Found]) {
+    let places = commands.iter().filter_map(|found| Some((db, found.first?.1)));
+    places.clone().for_each(|(db, place)| keyspace.prefetch_root(db, place));
+    records(keyspace, places);
+}
+
+/// Prefetches the records at these places, whose tables have been prefetched.
+#[inline]
+fn records(keyspace: &Keyspace, places: impl Iterator<Item = (u16, Place)> + Clone) {
+    places.clone().for_each(|(db, place)| keyspace.prefetch_entry(db, place));
+    places.for_each(|(db, place)| keyspace.prefetch_record(db, place));
 }

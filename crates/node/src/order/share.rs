@@ -4,6 +4,7 @@
 //! entry's place.
 
 use crate::ids::ConnId;
+use crate::order::lanes::LanesOfCore;
 use cluster::Family;
 use commands::budget::{Claim, Holding};
 use commands::pops::Pops;
@@ -35,6 +36,8 @@ pub type Posted = Arc<(Vec<Arc<Push>>, Claim)>;
 pub enum Task {
     /// Commands whose keys it has.
     Commands(Box<Commands>),
+    /// Commands of the primary's stream whose keys it has.
+    Lanes(Box<LanesOfCore>),
     /// The core lends slots.
     Lend(Arc<Loan>),
     /// The core runs no commands until the tour has visited it (rule R4).

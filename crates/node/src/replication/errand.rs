@@ -10,14 +10,16 @@
 //! 1. Commands of an errand take effect in their order; those of different errands in any.
 //! 2. An atomic errand over several cores holds all its slots from its first command to its last.
 //! 3. An errand can end with its first command that fails, even in the middle of a transaction.
-//! 4. Slices may move while an errand is on its way or waits. So what it needs never depends on where they are when it starts.
+//! 4. An errand with lanes is one entry of the order (`order/lanes.rs`).
+//! 5. Slices may move while an errand is on its way or waits. So what it needs never depends on where they are when it starts.
 
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::{Batch, Work};
+use crate::replication::lane::Lane;
 use crate::table;
 use crate::tours::all_keys::Running;
 use commands::{Product, ReplyMode, Session, StreamErrors};
-use resp::{OwnedBatch, Reply};
+use resp::{Args, OwnedBatch, Reply};
 
 /// Commands for a core to run.
 #[derive(Debug, Default)]
@@ -28,6 +30,8 @@ pub struct Errand {
     pub db: u16,
     /// The commands.
     pub commands: OwnedBatch,
+    /// Commands for several slices, in place of `commands`. They take effect at one moment.
+    pub lanes: Vec<Lane>,
     /// Whether nobody may see some of them done and others not.
     pub atomic: bool,
     /// Whether the core has all keys of the node meanwhile: that is quickest if several commands have keys on several cores.
@@ -41,36 +45,67 @@ pub struct Errand {
 }
 
 /// The result of an errand.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Ran {
     /// Whose.
     pub ticket: u64,
     /// Commands that were answered with an error.
     pub errors: StreamErrors,
+    /// Its lanes, each with the errors of its own commands.
+    pub lanes: Vec<Lane>,
+}
+
+/// Returns the session in which commands of a stream run.
+pub(crate) fn stream_session(db: u16, errors: StreamErrors) -> Session {
+    Session { db, reply_mode: ReplyMode::Off, stream: Some(Box::new(errors)), ..Session::nobody() }
+}
+
+/// Notes the command that has just ended, if it is the first of a stream's session to fail. Returns whether it is to be the last.
+#[inline]
+pub(crate) fn note_failure<'a>(
+    session: &mut Session,
+    command: usize,
+    args: impl FnOnce() -> Args<'a>,
+) -> bool {
+    let Some(errors) = session.stream.as_mut().filter(|errors| errors.count > 0) else { return false };
+    if errors.command.is_none() {
+        let args = args();
+        let row = table().find(args).map(|(_, row)| row);
+        errors.command = Some((command, row.map_or("", |row| row.name)));
+        errors.key = row.and_then(|row| args.try_get(row.first_key(args)?)).map(<[u8]>::to_vec);
+    }
+    errors.stops
 }
 
 impl Batch {
     /// Goes on behind the command that has ended. If that is an errand's first to fail, it may be the last.
     #[inline]
     pub(crate) fn pass_command(&mut self) {
-        self.next += 1;
-        let Some(errors) = self.session.stream.as_mut().filter(|errors| errors.count > 0) else { return };
-        if errors.command.is_none() {
-            let args = self.commands.args(self.next - 1);
-            let row = table().find(args).map(|(_, row)| row);
-            errors.command = Some((self.next - 1, row.map_or("", |row| row.name)));
-            errors.key = row.and_then(|row| args.try_get(row.first_key(args)?)).map(<[u8]>::to_vec);
-        }
-        if errors.stops {
-            self.next = self.commands.len();
-        }
+        let is_last = note_failure(&mut self.session, self.next, || self.commands.args(self.next));
+        self.next = if is_last { self.commands.len() } else { self.next + 1 };
+    }
+
+    /// Returns whether this is an errand with lanes.
+    pub(crate) fn has_lanes(&self) -> bool {
+        matches!(self.work.as_deref(), Some(Work::Lanes(_)))
+    }
+
+    /// Takes the lanes of an errand that has some. Each gets the errand's rules for errors.
+    pub(crate) fn take_lanes(&mut self) -> Vec<Lane> {
+        let (Some(Work::Lanes(mut lanes)), Some(rules)) =
+            (self.work.take().map(|work| *work), &self.session.stream)
+        else {
+            unreachable!("it has lanes")
+        };
+        lanes.iter_mut().for_each(|lane| lane.errors.clone_from(rules));
+        lanes
     }
 }
 
 impl Errand {
     /// Returns the batch that runs the errand for a core, which has to borrow all keys first if the errand is to run alone.
-    pub(crate) fn start(self, core: u8, cores: u8) -> Box<Batch> {
-        let alone = self.alone && cores > 1;
+    pub(crate) fn start(self, core: u8) -> Box<Batch> {
+        let alone = self.alone;
         let mut batch = self.into_batch(core);
         if alone {
             batch.transaction = Some(Box::new(Running::of_errand(batch.commands.len())));
@@ -81,14 +116,10 @@ impl Errand {
 
     /// Returns the commands as a batch of a core.
     pub(crate) fn into_batch(self, core: u8) -> Box<Batch> {
-        let Errand { ticket, db, commands, atomic, stops_at_error, is_import, product, .. } = self;
-        let stream = Some(Box::new(StreamErrors {
-            stops: stops_at_error,
-            is_import,
-            product,
-            ..StreamErrors::default()
-        }));
-        let session = Session { db, reply_mode: ReplyMode::Off, stream, ..Session::nobody() };
+        let Errand { ticket, db, commands, lanes, atomic, stops_at_error, is_import, product, .. } = self;
+        let errors = StreamErrors { stops: stops_at_error, is_import, product, ..StreamErrors::default() };
+        let session = stream_session(db, errors);
+        let work = (!lanes.is_empty()).then(|| Box::new(Work::Lanes(lanes)));
         let reply = Reply::new(session.protocol);
         Box::new(Batch {
             origin: core,
@@ -101,10 +132,10 @@ impl Errand {
             highest: 0,
             reach: None,
             wait: None,
-            atomic,
+            atomic: atomic || work.is_some(),
             mixed: Default::default(),
             transaction: None,
-            work: None,
+            work,
             asked_us: 0,
             presence: Default::default(),
             delay: Default::default(),
@@ -116,6 +147,10 @@ impl Errand {
 impl Ran {
     /// Returns the result of an errand whose batch has ended.
     pub(crate) fn of(ticket: u64, batch: Box<Batch>) -> Ran {
-        Ran { ticket, errors: batch.session.stream.map(|errors| *errors).unwrap_or_default() }
+        Ran {
+            ticket,
+            errors: batch.session.stream.map(|errors| *errors).unwrap_or_default(),
+            lanes: Vec::new(),
+        }
     }
 }

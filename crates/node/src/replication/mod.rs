@@ -3,6 +3,7 @@
 pub(crate) mod cut;
 pub(crate) mod errand;
 pub(crate) mod hand_over;
+pub(crate) mod lane;
 pub(crate) mod loading;
 pub(crate) mod log_backlog;
 pub(crate) mod lost_slots;

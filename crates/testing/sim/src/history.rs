@@ -21,9 +21,17 @@ pub struct Event {
 /// The commands of each client, in the client's order.
 pub type History = Vec<Vec<Event>>;
 
-/// Searches for the orders that explain the history, and returns the states in which they end. Returns `None` if there
+/// The states of the orders that explain a history.
+pub struct Orders {
+    /// The states in which they end.
+    pub ends: HashSet<State>,
+    /// The states behind the beginnings of orders, as far as these explain the answers.
+    pub passed: HashSet<State>,
+}
+
+/// Searches for the orders that explain the history. Returns `None` if there
 /// is no such order. Unanswered commands may have taken effect or not, but only in their client's order.
-pub fn linearize(history: &History) -> Option<HashSet<State>> {
+pub fn linearize(history: &History) -> Option<Orders> {
     let mut search = Search { history, dead: HashSet::new(), ends: HashSet::new() };
     let clients = history.len();
     let start = Place {
@@ -33,7 +41,8 @@ pub fn linearize(history: &History) -> Option<HashSet<State>> {
         state: State::default(),
     };
     search.go(&start);
-    (!search.ends.is_empty()).then_some(search.ends)
+    let passed = search.dead.into_iter().map(|place| place.state).collect();
+    (!search.ends.is_empty()).then_some(Orders { ends: search.ends, passed })
 }
 
 /// A place in the search: the next command of each client, the database that each has selected, and the node's keys.
@@ -103,7 +112,7 @@ impl Search<'_> {
 }
 
 /// Returns whether an answer is the expected one. The items of KEYS may come in any order.
-fn same(op: &Op, seen: &Answer, expected: &Answer) -> bool {
+pub fn same(op: &Op, seen: &Answer, expected: &Answer) -> bool {
     match (op, seen) {
         (Op::Keys, Answer::Array(items)) => {
             let mut items = items.clone();

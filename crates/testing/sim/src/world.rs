@@ -13,6 +13,7 @@ mod inquiries;
 mod linked_keys;
 mod long_hold;
 mod parking;
+mod prefixes;
 pub(crate) mod replay;
 mod replica;
 mod tight_budget;
@@ -21,7 +22,7 @@ mod workload;
 
 use crate::client::{Client, encode_op};
 use crate::cut::{self, CUT};
-use crate::history::linearize;
+use crate::history::{Orders, linearize};
 use crate::model::{Key, Op};
 use crate::queues;
 use commands::Now;
@@ -138,16 +139,17 @@ fn interleave(seed: u64) -> Result<(), Failure> {
     world.use_scripts_sometimes(seed);
     world.use_trials_sometimes(seed);
     let checked = world.run_to_rest().and_then(|()| check_history(&world)).and_then(|()| world.check_log());
+    let checked = checked.and_then(|()| world.check_reads_of_replica(seed));
     checked.map_err(|what| Failure { seed, what: format!("{what}\n{}", world.described()) })
 }
 
-/// Fails unless one order of all commands explains the answers and the node's keys.
+/// Fails unless one order of all commands explains the answers, the node's keys, and the states of its stream.
 fn check_history(world: &World) -> Result<(), String> {
     let history = world.clients.iter().map(|client| client.events.clone()).collect();
-    let ends = linearize(&history).ok_or("no order explains the answers")?;
+    let Orders { ends, passed } = linearize(&history).ok_or("no order explains the answers")?;
     let held = world.final_state();
     match ends.contains(&held) {
-        true => Ok(()),
+        true => world.check_prefixes(&passed),
         false => Err(format!("the node holds {held:?}, which no order leaves behind")),
     }
 }

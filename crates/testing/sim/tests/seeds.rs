@@ -626,6 +626,16 @@ mod canary {
     }
 
     #[test]
+    fn a_replica_whose_cores_run_apart_is_noticed() {
+        assert_found(Bug::LanesRunApart, 0..3_000, sim::run, &["the replica answers"]);
+    }
+
+    #[test]
+    fn a_stream_that_passes_a_late_command_is_noticed() {
+        assert_found(Bug::LogPassesLateCommands, 0..3_000, sim::run, &["a state of the stream"]);
+    }
+
+    #[test]
     fn a_transaction_that_is_undone_in_part_is_noticed() {
         assert_found(Bug::TrialKeepsChanges, (1..5_000).step_by(5), sim::run, &[""]);
     }

@@ -1,10 +1,10 @@
-//! The slots for which a command is under way that changes keys and publishes. Any core marks them, and all cores look.
+//! Slots that any core marks for a while, and at which all cores look.
 
 use slot::{Slot, ones};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Slots share so many counters. A slot that only seems marked costs a command one wait.
+/// Slots share so many counters. A slot that only seems marked makes a command slower, and no more.
 const COUNTERS: usize = 1024;
 
 /// The marks of a node.

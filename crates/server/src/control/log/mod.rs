@@ -150,10 +150,9 @@ impl Log {
         self.cores.cut(Cut { id: cut, keep_log: true, snapshot: None, exported: None }).await;
     }
 
-    /// Begins a merge at a cut that the caller makes. In a cluster it makes no transactions of unrelated slots.
+    /// Begins a merge at a cut that the caller makes.
     pub fn merge_from_cut(&self, cut: u64) {
-        let merge = Merge::starting_at(cut).awaiting_parts(!self.env.config().cluster_enabled());
-        self.stream.borrow_mut().merge = Some(merge);
+        self.stream.borrow_mut().merge = Some(Merge::starting_at(cut));
         // The parts for which an earlier merge has waited may never come.
         self.tell_awaited();
     }
@@ -268,18 +267,18 @@ impl Log {
         self.env.changed.notify();
     }
 
-    /// Ends long waits for the late parts of changes.
+    /// Lets the AOF go on without the parts that wait for a script past `busy-reply-threshold`. Otherwise no core could answer until
+    /// that script has ended. But no replica may get half of a change, and with `appendfsync always` no crash may leave one.
     pub fn handle_tick(&self) {
-        if self.stream.borrow_mut().merge.as_mut().is_some_and(Merge::handle_tick) {
+        let is_stuck = self.env.node.scripts.stuck().is_some()
+            && self.env.lines.replies_wait()
+            && self.env.config().appendfsync() != AppendFsync::Always
+            && !self.replication.get().has_replicas();
+        let appended = self.stream.borrow_mut().set_stuck(is_stuck);
+        if let Some(appended) = appended {
+            self.storage.get().append(appended);
             self.advance();
         }
-        // The AOF goes on without the parts that wait for a script past `busy-reply-threshold`. Otherwise no core could
-        // answer until that script has ended. With `appendfsync always`, no crash may leave half of a change.
-        let may_tear =
-            self.env.lines.replies_wait() && self.env.config().appendfsync() != AppendFsync::Always;
-        let appended =
-            self.stream.borrow_mut().set_stuck(may_tear && self.env.node.scripts.stuck().is_some());
-        appended.into_iter().for_each(|appended| self.storage.get().append(appended));
     }
 
     /// Tells the cores whether too much of the log waits for a busy core or for the disk. Then writes wait as well.

@@ -98,8 +98,12 @@ fn replay<'a>(keys: &State, units: impl Iterator<Item = (u16, &'a [u8])>) -> Sta
 
 /// Runs commands on a core in the database `db`.
 fn run_in(core: &mut Core, db: u16, commands: &[u8]) {
+    run_as_client(core, &[&encode(&["SELECT".into(), db.to_string()]), commands].concat());
+}
+
+/// Runs commands of a core's first client.
+pub(super) fn run_as_client(core: &mut Core, commands: &[u8]) {
     core.begin_turn(Now { unix_us: 1_700_000_000_000_000 });
-    core.handle_received(conn(0), &encode(&["SELECT".into(), db.to_string()]));
     core.handle_received(conn(0), commands);
     while core.run_runnable() {}
     core.seal(|| 0);

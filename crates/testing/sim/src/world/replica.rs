@@ -9,17 +9,42 @@ use commands::facts::ReplicationFacts;
 use keyspace::Entry;
 use node::{FromControl, KeysHere, Random, ToReplication};
 use replication::Merge;
+use replication::log::{Sealed, Unit};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// What a client reads from a replica of linked keys.
+const READS: [&str; 3] = ["TS.GET a LATEST\r\n", "EXISTS a b e\r\n", "TS.INFO b\r\n"];
 
 impl World {
     /// Fails unless a new replica can apply every command, and then has exactly the keys of this node, expired ones too.
     pub(super) fn check_replica(&mut self) -> Result<(), String> {
-        let mut merge = Merge::starting_at(CUT.id).awaiting_parts(true);
-        self.log.values().flatten().for_each(|sealed| merge.push(sealed.clone()));
+        let (stream, mut replica) = (self.stream(Some(CUT.id)), self.new_replica());
+        replica.load(&self.snapshot.file()?)?;
+        let loaded: Vec<_> = replica.entries().into_keys().collect();
+        // A replica with an AOF writes a snapshot of its own meanwhile.
+        replica.cut_at = Some(replica.step + 1 + replica.random.below(100));
+        let checked = replica.apply(&stream, &READS).and_then(|()| same_keys(self, &replica));
+        checked.map_err(|what| {
+            let lines = text(&stream).split("\r\n").map(shown).collect::<String>();
+            format!("{what}\nthe snapshot has {loaded:?}, and the stream is{lines}")
+        })
+    }
+
+    /// Returns the stream of this node behind a cut, or from its beginning.
+    pub(super) fn stream(&self, cut: Option<u64>) -> Vec<u8> {
+        const BEGINNING: u64 = u64::MAX;
+        let mut merge = Merge::starting_at(cut.unwrap_or(BEGINNING));
+        let units = vec![Unit { cut: Some(BEGINNING), ..Unit::default() }];
+        merge.push(Sealed { number: 1, parts: 1, units, ..Sealed::default() });
+        self.log.values().flatten().for_each(|it| merge.push(Sealed { number: it.number + 1, ..it.clone() }));
         let mut stream = Vec::new();
         while merge.poll(|bytes| stream.extend_from_slice(bytes)).is_some() {}
+        stream
+    }
 
+    /// Returns an empty replica with a random number of cores.
+    pub(super) fn new_replica(&mut self) -> World {
         let mut replica = World::of(1 + self.random.below(4) as usize, Random::new(self.random.bits()));
         // A step needs a client to choose.
         replica.connect_raw(0);
@@ -28,15 +53,7 @@ impl World {
         for core in 0..replica.cores.len() {
             replica.turn(core, |core| core.handle_control(FromControl::Role(2, Arc::clone(&role))));
         }
-        replica.load(&self.snapshot.file()?)?;
-        let loaded: Vec<_> = replica.entries().into_keys().collect();
-        // A replica with an AOF writes a snapshot of its own meanwhile.
-        replica.cut_at = Some(replica.step + 1 + replica.random.below(100));
-        let checked = replica.apply(&stream).and_then(|()| same_keys(self, &replica));
-        checked.map_err(|what| {
-            let lines = text(&stream).split("\r\n").map(shown).collect::<String>();
-            format!("{what}\nthe snapshot has {loaded:?}, and the stream is{lines}")
-        })
+        replica
     }
 
     fn load(&mut self, file: &[u8]) -> Result<(), String> {
@@ -55,10 +72,11 @@ impl World {
         Ok(())
     }
 
-    /// Applies a stream that comes in random pieces.
-    fn apply(&mut self, mut stream: &[u8]) -> Result<(), String> {
+    /// Applies a stream that comes in random pieces, while the first client sends some of these `reads`.
+    pub(super) fn apply(&mut self, mut stream: &[u8], reads: &[&str]) -> Result<(), String> {
+        let rules = Rules { cores: self.cores.len() as u8, databases: 16, skips: false };
         let mut applier =
-            Applier::new(Rules { cores: self.cores.len() as u8, databases: 16, skips: false }, 0, 0);
+            Applier::new(rules, 0, 0).with_active_cores(&self.cores[0].facts().node.active_cores);
         while !stream.is_empty() || !applier.is_idle() {
             if !stream.is_empty() && self.random.below(8) == 0 {
                 let piece = stream.split_off(..1 + self.random.below(stream.len() as u64) as usize);
@@ -67,9 +85,8 @@ impl World {
             while let Some(Step::Run(core, errand)) = applier.poll_step() {
                 self.turn(core.into(), |core| core.handle_control(FromControl::Run(Box::new(errand))));
             }
-            if self.random.below(20) == 0 {
-                let read = ["TS.GET a LATEST\r\n", "EXISTS a b e\r\n", "TS.INFO b\r\n"]
-                    [self.random.below(3) as usize];
+            if !reads.is_empty() && self.random.below(20) == 0 {
+                let read = reads[self.random.below(reads.len() as u64) as usize];
                 self.clients[0].outbox.extend(read.bytes());
             }
             self.count_step()?;

@@ -1,0 +1,51 @@
+//! Tells all cores the slots in which a write may have to wait long for a snapshot, so that they divide no such write.
+//!
+//! A divided write that waits is late, and the log of the whole node waits for it. Any other write waits alone. The marks are a hint:
+//! they come from the list of big keys, and stay until this core's part of the snapshot has ended.
+
+use commands::Command;
+use commands::facts::{MarkedSlots, Marks};
+use engine::{Engine, Snapshots};
+use resp::Args;
+
+/// The marks of one core.
+#[derive(Default)]
+pub(crate) struct HugeSlots {
+    /// The slices that the core held when it made the marks.
+    marks: Option<(u64, Option<Marks>)>,
+}
+
+impl HugeSlots {
+    /// Follows the snapshot of a core that holds these slices.
+    #[inline]
+    pub fn review(&mut self, engine: &Engine, slices: impl FnOnce() -> u64) {
+        if engine.snapshots.is_open() {
+            self.mark(engine, slices());
+        } else if self.marks.is_some() && !engine.snapshots.is_lent() {
+            self.marks = None;
+        }
+    }
+
+    fn mark(&mut self, engine: &Engine, slices: u64) {
+        if self.marks.as_ref().is_some_and(|(marked, _)| *marked == slices) {
+            return;
+        }
+        let (keyspace, node, mut marks) = (&engine.keyspace, &engine.facts().node, None);
+        for big in keyspace
+            .biggest()
+            .filter(|big| !Snapshots::is_soon_written(keyspace, node.scale, big.db, big.key))
+        {
+            marks.get_or_insert_with(|| Marks::new(&node.huge_slots)).add(Some(slot::slot_of(big.key)));
+        }
+        self.marks = Some((slices, marks));
+    }
+}
+
+/// Returns whether a command may change a key in one of these slots.
+pub(crate) fn may_change(slots: &MarkedSlots, row: &Command, args: Args<'_>) -> bool {
+    let mut is_marked = false;
+    if row.may_write() {
+        let _ = row.for_each_key(args, |at| is_marked |= slots.has(Some(slot::slot_of(args.get(at)))));
+    }
+    is_marked
+}
