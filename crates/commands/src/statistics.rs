@@ -13,6 +13,7 @@ mod pause;
 mod recent;
 mod slot_uses;
 mod stalls;
+mod stops;
 mod top_list;
 mod waits;
 
@@ -28,4 +29,5 @@ pub use pause::Paused;
 pub use recent::RecentSamples;
 pub use slot_uses::{SlotUse, SlotUses, is_ours};
 pub use stalls::{JobKind, Stalls};
+pub use stops::{StopCause, StopKind, StopSum, StopTable, StopTally, Stops};
 pub use waits::{WaitReason, WaitTimes};

@@ -27,6 +27,7 @@ mod reaching;
 mod resume;
 mod rollback;
 mod stateful;
+mod suspect;
 mod undo;
 
 use crate::admission::ScriptRights;
@@ -78,6 +79,7 @@ pub(crate) struct Scripts {
     pub(crate) stateful: Stateful,
     /// The scripts and functions that begin with all keys of the node.
     reaching: Reaching,
+    suspect: suspect::Suspect,
     /// Whether each script that has begun here is confined.
     confined: BTreeMap<Sha, bool>,
     running: Option<Box<Running>>,

@@ -76,6 +76,11 @@ impl Stopwatch {
         Begun(self.clock.raw())
     }
 
+    /// Reads the clock as nanoseconds, which can be compared with those of the node's other cores.
+    pub fn reading_ns(&self) -> u64 {
+        self.since(Begun(0))
+    }
+
     /// Makes the next lap begin at an earlier reading: that of a command which has run others.
     pub fn go_back(&mut self, begun: Begun) {
         self.last = begun.0;

@@ -376,6 +376,8 @@ pub struct Tour {
     pub locked: bool,
     /// Why it does nothing but open the cores, if that is so.
     pub called_off: Option<CalledOff>,
+    /// The reading of the stopwatch at which the first of several active cores was closed for it.
+    pub stopped_ns: Option<u64>,
     /// The sum of what the visits have told.
     pub gathered: Gathered,
     /// Whether clients have moved from core to core meanwhile.
@@ -394,6 +396,7 @@ impl Tour {
             cores,
             locked,
             called_off: None,
+            stopped_ns: None,
             gathered,
             moves: MoveCheck::default(),
             batch,

@@ -36,6 +36,7 @@ mod short_errands;
 mod shown;
 mod slot_sets;
 mod steps;
+mod stops;
 mod tours;
 mod trials;
 mod undo;

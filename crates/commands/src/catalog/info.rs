@@ -8,6 +8,7 @@
 //!    change here, and are shown because tools are known to read them. Our own fields end their section.
 
 pub mod report;
+mod stops;
 mod sync_commit;
 
 use crate::admin::memory::figures::{Figures, bytes, ratio};
@@ -182,6 +183,7 @@ fn sections(cx: &Exec<'_>, wanted: &Wanted, gathered: &Gathered) -> Report {
         ("cpu", &cpu),
         ("cores", &cores),
         ("waits", &waits),
+        ("stops", &stops::write),
         ("sharding", &sharding),
         ("modules", &modules),
         ("commandstats", &commandstats),

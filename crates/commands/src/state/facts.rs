@@ -79,6 +79,8 @@ pub struct NodeFacts {
     pub cursors: Arc<crate::state::search::Cursors>,
     /// The commands that took long, or had large requests or replies.
     pub command_logs: Arc<crate::state::command_log::CommandLogs>,
+    /// What has stopped all cores, and for how long.
+    pub stops: Arc<crate::statistics::Stops>,
 
     // Each core writes its own part of these.
     /// Which cores are active. Only core 0 changes that.

@@ -130,6 +130,9 @@ impl Engine {
         if keeps_state {
             self.bring_stateful(scripting)?;
         }
+        if self.has_borrowed_keys() {
+            self.scripts.suspect.note(sha, args.get(1), scripting, is_confined);
+        }
         let mut running = self.scripts.spare.take().unwrap_or_else(|| Box::new(Running::new()));
         running.slots.clear();
         let named = args.from(3);

@@ -38,7 +38,7 @@ pub struct Running {
     /// Whether they have them.
     pub has_all_keys: bool,
     /// Whether this is a script alone, which has not begun before all keys are here.
-    is_script: bool,
+    pub(super) is_script: bool,
     /// CLIENT REPLY SKIP holds for all of it.
     is_silent: bool,
     /// The time of all commands while they have all keys. A long script makes them run in several turns.
@@ -202,12 +202,14 @@ impl Core {
         if let Some(running) = &mut batch.transaction {
             // It goes on where it was interrupted.
             (running.has_all_keys, running.now) = (true, None);
+            self.tours.stop.handle_batch(&batch, &mut self.engine);
             self.engine.log.begin_transaction();
             return self.departures.push_back(batch);
         }
         let args = batch.commands.args(batch.next);
         match self.plan_with_all_keys(&batch.session, args, &self.engine.find(args)) {
             Plan::Detour(Detour::Home) if self.has_prepared_all_keys(&batch) => {
+                self.tours.stop.handle_batch(&batch, &mut self.engine);
                 self.engine.log.begin_transaction();
                 self.unroll(batch, true)
             }
@@ -337,6 +339,7 @@ impl Core {
     }
 
     fn return_keys(&mut self) {
+        self.tours.stop.end(&mut self.engine);
         for keys in self.engine.return_all() {
             self.outbox.send(keys.home(), Message::Reopen(Box::new(Reopened { keys, highest: 0 })));
         }

@@ -4,15 +4,18 @@
 //!     all keys of the node:   not wanted --> asked for --> here, for some batches in a row --> not wanted
 //! ```
 //!
-//! Not here: visits (`tours/visit.rs`), and what runs with all keys (`tours/all_keys.rs`). Pure: no messages.
+//! Not here: visits (`tours/visit.rs`), what runs with all keys (`tours/all_keys.rs`), and the time that this takes from the other cores
+//! (`tours/stops.rs`). Pure: no messages.
 
 pub(crate) mod all_keys;
 pub(crate) mod scripts;
+mod stops;
 pub(crate) mod visit;
 
 use crate::message::{Closed, Cut, Tour};
 use engine::{Begun, LentCore, Stopwatch};
 use std::collections::{HashMap, VecDeque};
+use stops::StopMeter;
 
 /// All keys stay on a core for so many scripts and transactions at most ..
 const HANDED_ON: usize = 64;
@@ -50,6 +53,7 @@ pub struct Tours {
     /// How many tours of this core, for commands and cuts, have not come home.
     away: usize,
     all_keys: AllKeys,
+    stop: StopMeter,
     has_lent_keys: bool,
     /// How many slots of this core are lent one by one.
     lent_slots: usize,
@@ -84,9 +88,16 @@ impl Tours {
         self.gathering.insert(tour.name, Gathering { tour, missing, keys: Vec::new() });
     }
 
-    /// A core is closed for a tour. When all are, returns the tour with the keys that they have lent.
-    pub fn handle_closed(&mut self, closed: Closed) -> Option<(Box<Tour>, Vec<LentCore>)> {
+    /// A core is closed for a tour. When all are, returns the tour with the keys that they have lent. The stop of the
+    /// tour is measured if there is a stopwatch.
+    pub fn handle_closed(
+        &mut self,
+        closed: Closed,
+        stopwatch: Option<&Stopwatch>,
+    ) -> Option<(Box<Tour>, Vec<LentCore>)> {
         let gathering = self.gathering.get_mut(&closed.tour).expect("it waits for this");
+        gathering.tour.stopped_ns =
+            gathering.tour.stopped_ns.or_else(|| stopwatch.map(Stopwatch::reading_ns));
         gathering.tour.called_off = gathering.tour.called_off.max(closed.called_off);
         gathering.missing -= 1;
         gathering.keys.extend(closed.keys);

@@ -28,6 +28,7 @@ use crate::order::share::{Closing, Share, Task};
 use crate::replication::cut;
 use crate::replication::errand::Errand;
 use crate::table;
+use crate::tours::stops;
 use crate::waits::{Event, Queue, Wait};
 use commands::budget::Overdrawn;
 use commands::table::{EveryCore, Flags, Trait};
@@ -157,8 +158,12 @@ impl Core {
 
     /// A core is closed for one of this core's tours.
     pub(crate) fn closed_for_tour(&mut self, closed: Closed) {
-        let Some((tour, keys)) = self.tours.handle_closed(closed) else { return };
+        let stopwatch = (self.homes.holders().count_ones() > 1).then_some(&self.engine.stopwatch);
+        let Some((tour, keys)) = self.tours.handle_closed(closed, stopwatch) else { return };
         keys.into_iter().for_each(|keys| self.engine.borrow_all(keys));
+        if matches!(tour.purpose, Purpose::Transaction) {
+            self.tours.stop.begin(&tour, &mut self.engine);
+        }
         match tour.purpose {
             Purpose::Transaction if tour.called_off.is_some() => self.has_no_keys(tour),
             Purpose::Transaction => self.keys_are_here(tour.batch),
@@ -253,6 +258,9 @@ impl Core {
             Onward::NextCore => slot::ones(tour.cores & u64::MAX << self.id << 1).next(),
             Onward::Home => None,
         };
+        if next.is_none() {
+            stops::count_tour(&tour, &self.engine);
+        }
         match next {
             Some(core) => self.outbox.send(core, Message::Tour(tour)),
             None if tour.batch.origin == self.id => self.tour_is_home(tour),

@@ -2,9 +2,12 @@
 //!
 //! Each worker has a list that it renames all the time, by commands, scripts and transactions. Beside these names lie big strings,
 //! which stay. So the node always has the same number of keys, and the same strings.
+//!
+//! Of the commands here, only the script may count as a stop of all cores, and at most once for each call.
 
 use crate::listeners::{heard, new_world};
 use crate::world::{Failure, World, catch_panic};
+use commands::statistics::StopKind;
 
 const WORKERS: usize = 3;
 /// The hash tags between which the lists move.
@@ -16,12 +19,13 @@ const OBSERVER: usize = WORKERS;
 pub fn run(seed: u64) -> Result<(), Failure> {
     let checked = catch_panic(|| {
         let mut world = new_world(seed, "");
-        play(&mut world).and_then(|()| check(&world))
+        play(&mut world).and_then(|scripts| check(&world).and(check_stops(&world, scripts)))
     });
     checked.flatten().map_err(|what| Failure { seed, what })
 }
 
-fn play(world: &mut World) -> Result<(), String> {
+/// Returns how many scripts the workers have sent.
+fn play(world: &mut World) -> Result<u64, String> {
     for _ in 0..=OBSERVER {
         let core = world.random.below(world.cores.len() as u64) as usize;
         world.connect_raw(core);
@@ -31,7 +35,7 @@ fn play(world: &mut World) -> Result<(), String> {
     let lists = (0..WORKERS).map(|worker| format!("RPUSH {{a}}{worker} x\r\n"));
     world.send_raw(OBSERVER, strings.chain(lists).collect::<String>().bytes());
     await_observer(world, "filled")?;
-    let mut tags = [TAGS[0]; WORKERS];
+    let (mut tags, mut scripts) = ([TAGS[0]; WORKERS], 0);
     for _ in 0..ROUNDS {
         for (worker, tag) in tags.iter_mut().enumerate() {
             for _ in 0..3 {
@@ -43,6 +47,7 @@ fn play(world: &mut World) -> Result<(), String> {
                     1 => format!("MULTI\r\nDEL {from}\r\nRPUSH {to} x\r\nEXEC"),
                     _ => format!("RENAME {from} {to}"),
                 };
+                scripts += u64::from(line.starts_with("EVAL"));
                 world.send_raw(worker, line.bytes().chain(*b"\r\n"));
             }
         }
@@ -53,7 +58,7 @@ fn play(world: &mut World) -> Result<(), String> {
         }
     }
     await_observer(world, "ended")?;
-    world.run_to_rest()
+    world.run_to_rest().map(|()| scripts)
 }
 
 /// Runs until the observer has all its replies, of which the last is this word.
@@ -82,4 +87,14 @@ fn check(world: &World) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+fn check_stops(world: &World, scripts: u64) -> Result<(), String> {
+    let table = world.cores[0].facts().node.stops.table();
+    let counts = Vec::from_iter(table.causes.iter().map(|(cause, tally)| (cause.kind, tally.total.count)));
+    match counts[..] {
+        [] if table.all.total.count == 0 => Ok(()),
+        [(StopKind::Script, count)] if count == table.all.total.count && count <= scripts => Ok(()),
+        _ => Err(format!("{scripts} scripts have made {} stops: {counts:?}", table.all.total.count)),
+    }
 }
