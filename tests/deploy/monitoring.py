@@ -28,9 +28,11 @@ PORTS = [7000, 7001, 7002, 7003, 7004]
 PASSWORD = "secret"
 # The values that Grafana gives its variables.
 VARIABLES = {"$job": "ringslot", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
-# No node of this test has these at its end: they need TLS, sync commit, an adaptive policy, or a load or a failure at that moment.
+# No node of this test has these at its end: they need TLS, sync commit, an adaptive policy, long stops of all cores,
+# or a load or a failure at that moment.
 ABSENT = {
     "ringslot_stalled_job_seconds",
+    *(f"ringslot_stop_cause_{name}_total" for name in ["stops", "seconds"]),
     "ringslot_write_obstacle",
     "ringslot_tls_certificate_remaining_seconds",
     "ringslot_loading_progress_ratio",

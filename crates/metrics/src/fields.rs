@@ -60,6 +60,8 @@ pub const OF_NODE: &[Metric] = &[
     metric("ringslot_cores", "cores", "Threads that run commands."),
     metric("ringslot_active_cores", "active_cores", "Cores that are not parked."),
     metric("ringslot_active_cores_changes_total", "active_cores_changes", "How often cores have parked or woken."),
+    metric("ringslot_all_core_stops_total", "all_core_stops", "Scripts, transactions and commands for which all active cores stood still."),
+    metric("ringslot_all_core_stops_seconds_total", "all_core_stops_usec", "Time for which all active cores stood still.").per(1e6),
 
     // Clients.
     metric("redis_connected_clients", "connected_clients", "Clients that are connected."),
@@ -216,6 +218,13 @@ pub const OF_ERROR: &[Metric] = &[
 #[rustfmt::skip]
 pub const OF_WAIT: &[Metric] = &[
     metric("ringslot_wait_seconds_total", "usec", "Time for which the node has let clients wait, summed over the clients.").per(1e6),
+];
+
+/// Metrics of the rows `stop_cause`.
+#[rustfmt::skip]
+pub const OF_STOP_CAUSE: &[Metric] = &[
+    metric("ringslot_stop_cause_stops_total", "stops", "How often a script, a transaction or a command has stopped all cores."),
+    metric("ringslot_stop_cause_seconds_total", "usec", "Time for which a script, a transaction or a command has stopped all cores.").per(1e6),
 ];
 
 /// Metrics of the rows `db`.

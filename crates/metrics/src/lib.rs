@@ -28,6 +28,9 @@ pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 const BUCKETS_US: [u64; 12] = [1, 3, 10, 30, 100, 300, 1_000, 3_000, 10_000, 30_000, 100_000, 300_000];
 /// So many databases have metrics although they are empty.
 const EMPTY_DATABASES: usize = 16;
+/// A cause of stops has metrics from so many microseconds on. Otherwise an application that makes a new script for each call
+/// would give Prometheus new series with each scrape.
+const NOTABLE_STOPS_US: f64 = 100_000.0;
 /// The fields of INFO that are the labels of `redis_instance_info`.
 const OF_INSTANCE: &[&str] = &[
     "role",
@@ -91,6 +94,7 @@ impl Scrape<'_> {
         rows(&mut text, fields::OF_CORE, "core", &all(report, "core"));
         rows(&mut text, fields::OF_CORE_TIME, "core", &all(report, "time_of_core"));
         rows(&mut text, fields::OF_WAIT, "reason", &all(report, "wait_"));
+        stop_causes(&mut text, report);
         rows(&mut text, fields::OF_ERROR, "err", &all(report, "errorstat_"));
         let commands = all(report, "cmdstat_");
         rows(&mut text, fields::OF_COMMAND, "cmd", &commands);
@@ -177,6 +181,17 @@ fn stalls(text: &mut Text, report: &Report) {
     let mut family = text.family("ringslot_stalled_job_seconds", Kind::Gauge, help);
     for (_, row) in report.rows("stalled_job") {
         family.add(&labels([("kind", row.get("kind"))]), number(row.get("seconds")));
+    }
+}
+
+fn stop_causes(text: &mut Text, report: &Report) {
+    let is_notable = |(_, row): &(&str, &Value)| number(row.get("usec")) >= Some(NOTABLE_STOPS_US);
+    for metric in fields::OF_STOP_CAUSE {
+        let mut family = metric.family(text);
+        for (_, row) in report.rows("stop_cause").filter(is_notable) {
+            let cause = labels([("kind", row.get("kind")), ("name", row.get("name"))]);
+            family.add(&cause, metric.number(row.get(metric.field)));
+        }
     }
 }
 
