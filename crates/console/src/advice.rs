@@ -12,6 +12,7 @@ pub(crate) use problems::Severity;
 use crate::directives::Directives;
 use crate::figures::{Core, Figures, Signs};
 use crate::nodes::{Health, Link, Node, TOO_LATE};
+use crate::stops::Stops;
 use problems::Problem;
 use refusals::Refusals;
 use serde::Serialize;
@@ -25,6 +26,8 @@ const LOW: f32 = 50.0;
 const FAR_BEHIND: u64 = 16 << 20;
 /// With sync commit, a replica whose answers take so many milliseconds slows the writes.
 const SLOW_ANSWER_MS: u64 = 100;
+/// All cores of a node may stand still for less than this percentage of the time.
+const MUCH_STOPPED: f64 = 10.0;
 /// After a longer time without a look, nobody knows whether a state has lasted.
 const LONGEST_GAP_MS: u64 = 20_000;
 
@@ -149,6 +152,7 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
             of_resources(figures, takes_writes, &mut add);
             let (active, parked) = figures.cores.split_at(figures.active_cores);
             of_cores(active, !parked.is_empty(), &mut add);
+            figures.stops.iter().for_each(|stops| of_stops(stops, &mut add));
         }
         if let Some(slot) = node.open_slots.iter().min() {
             seen.insert((problems::OPEN_SLOT, format!("slot {slot} on {}", node.address)), None);
@@ -316,6 +320,20 @@ fn of_cores(cores: &[Core], has_parked: bool, add: &mut impl FnMut(Problem, Opti
     } else if others < LOW * (cores.len() - 1) as f32 {
         add(problems::HOT_CORE, Some(format!("core {hot}")));
     }
+}
+
+/// The node tells the share of its last ten seconds, so one look is enough. The worst cause decides about the remedy.
+fn of_stops(stops: &Stops, add: &mut impl FnMut(Problem, Option<String>)) {
+    if stops.steady_percent < MUCH_STOPPED {
+        return;
+    }
+    let problem = match stops.causes.first().map(|cause| cause.kind.as_str()) {
+        Some("script" | "function") => problems::SCRIPTS_STOP_CORES,
+        Some("transaction") => problems::TRANSACTIONS_STOP_CORES,
+        Some("internal") => problems::NODE_STOPS_CORES,
+        _ => problems::COMMANDS_STOP_CORES,
+    };
+    add(problem, Some(stops.describe()));
 }
 
 #[cfg(test)]
@@ -492,6 +510,62 @@ mod tests {
         assert_eq!(lasting(&shard("", "master_link_status:down")), [finding(LINK_DOWN, &["h:2"])]);
         let stopped = [finding(STREAM_STOPPED, &["h:2"]), finding(NO_REPLICA, &["h:1"])];
         assert_eq!(lasting(&shard("", "stream_stopped:1")), stopped);
+    }
+
+    /// Returns the findings of one look at a primary with these shares of stops. A cause is `kind name stops percent`.
+    fn stopped(recent: &str, steady: &str, causes: &[&str]) -> Vec<Finding> {
+        let mut info = format!(
+            "all_core_stops:9999 all_core_stops_usec:999999999 all_core_stops_recent_perc:{recent} all_core_stops_steady_perc:{steady}"
+        );
+        for (number, cause) in causes.iter().enumerate() {
+            let [kind, name, stops, percent] = cause.split(' ').collect::<Vec<_>>()[..] else {
+                panic!("{cause}")
+            };
+            info += &format!(
+                " stop_cause{number}:kind={kind},name={name},recent_stops={stops},recent_perc={percent}"
+            );
+        }
+        let mut adviser = Adviser::default();
+        let found = adviser.handle_nodes(0, true, &shard(&info, ""), &Directives::default());
+        assert!(!adviser.has_doubts_from(0), "status need not wait");
+        found
+    }
+
+    #[test]
+    fn what_keeps_stopping_all_cores_is_named_with_its_remedy() {
+        for (kind, problem) in [
+            ("script", SCRIPTS_STOP_CORES),
+            ("function", SCRIPTS_STOP_CORES),
+            ("transaction", TRANSACTIONS_STOP_CORES),
+            ("command", COMMANDS_STOP_CORES),
+            ("internal", NODE_STOPS_CORES),
+        ] {
+            let causes = [
+                "script old 0 0",
+                "command flushall 1 40",
+                "command dbsize 9 0.01",
+                &format!("{kind} x 500 12"),
+            ];
+            let place = format!("h:1 (52 % of the time; {kind} x: 12 %; command flushall: 40 %)");
+            assert_eq!(stopped("52", "12", &causes), [finding(problem, &[&place])]);
+        }
+        let each_once = ["script a 1 0.01", "script b 1 0.02"];
+        let place = "h:1 (30 % of the time; script b: 0 %)";
+        assert_eq!(stopped("30", "30", &each_once), [finding(SCRIPTS_STOP_CORES, &[place])]);
+        let place = r"h:1 (30 % of the time; function <b>\x1b[2J: 30 %)";
+        assert_eq!(
+            stopped("30", "30", &["function <b>\x1b[2J 2 30"]),
+            [finding(SCRIPTS_STOP_CORES, &[place])]
+        );
+    }
+
+    #[test]
+    fn old_slight_and_single_stops_are_no_problem() {
+        assert_eq!(stopped("0", "0", &["script old 0 0"]), []);
+        assert_eq!(stopped("9.9", "9.9", &["script a 500 9.9"]), []);
+        assert_eq!(stopped("100", "0.1", &["command flushall 1 100", "command dbsize 9 0.1"]), []);
+        assert_eq!(stopped("NaN", "inf", &["script a 5 NaN"]), []);
+        assert_eq!(shard("ringslot_version:0.9.0", "")[0].figures.as_ref().expect("figures").stops, None);
     }
 
     #[test]

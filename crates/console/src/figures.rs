@@ -2,6 +2,7 @@
 
 use crate::info::Info;
 use crate::rates::Rates;
+use crate::stops::Stops;
 use crate::text::printable;
 use serde::Serialize;
 
@@ -39,6 +40,8 @@ pub struct Figures {
     pub active_cores: usize,
     /// The reasons for which clients have waited since the start, beginning with the longest.
     pub waits: Vec<Wait>,
+    /// `None` if the node does not tell what stops all its cores.
+    pub stops: Option<Stops>,
     #[serde(skip)]
     pub signs: Signs,
 }
@@ -184,6 +187,7 @@ impl Figures {
             cores,
             active_cores,
             waits: Wait::read_all(info),
+            stops: Stops::read(info),
             signs: Signs {
                 run_id: printable(info.text("run_id").as_bytes()),
                 databases: info.with_numbers("db").map(|(db, _)| db.into()).collect(),

@@ -31,6 +31,7 @@ mod replies;
 pub mod service;
 pub mod slots;
 mod standing;
+mod stops;
 pub mod summary;
 #[cfg(test)]
 mod testing;

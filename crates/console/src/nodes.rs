@@ -25,7 +25,7 @@ const MOST_ASKED: usize = 300;
 const CLUSTER_NODES: Command = &["CLUSTER", "NODES"];
 const CLUSTER_INFO: Command = &["CLUSTER", "INFO"];
 const CLUSTER_SHARDS: Command = &["CLUSTER", "SHARDS"];
-const INFO: Command = &["INFO", "default", "cores", "waits", "sharding"];
+const INFO: Command = &["INFO", "default", "cores", "waits", "stops", "sharding"];
 
 /// A node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]

@@ -9,6 +9,7 @@ use crate::directives::Directives;
 use crate::figures::Wait;
 use crate::nodes::{Health, Link, Node};
 use crate::service::{Service, State};
+use crate::stops::Stops;
 use serde::Serialize;
 
 /// The state of a cluster, or of a standalone node with its replicas. Displayed, it is a text for a terminal.
@@ -54,6 +55,7 @@ struct Row {
     ops_per_second: Option<u64>,
     version: Option<String>,
     waits: Vec<Wait>,
+    stops: Option<Stops>,
 }
 
 impl Summary {
@@ -117,6 +119,7 @@ impl Row {
             ops_per_second: figures.map(|it| it.ops_per_s),
             version: figures.map(|it| format!("{} {}", it.product, it.version)),
             waits: figures.map(|it| it.waits.clone()).unwrap_or_default(),
+            stops: figures.and_then(|it| it.stops.clone()),
         }
     }
 }

@@ -14,4 +14,5 @@ mod init;
 mod operators;
 mod slow;
 mod status;
+mod stops;
 pub mod tool_names;

@@ -48,7 +48,7 @@ function nodeCard(node, nodes) {
   );
 }
 
-function figures({ product, version, uptime_s, memory, maxmemory, compression, miss_ratios, keys, clients, ops_per_s, cores, active_cores, lookups, waits }) {
+function figures({ product, version, uptime_s, memory, maxmemory, compression, miss_ratios, keys, clients, ops_per_s, cores, active_cores, lookups, waits, stops }) {
   const core = ({ busy, ops_per_s }, number) => [
     h("span.muted", null, `Core ${number}`),
     meter(busy / 100, busy >= BUSY ? "warning" : ""),
@@ -57,10 +57,12 @@ function figures({ product, version, uptime_s, memory, maxmemory, compression, m
   ];
   const rate = hitRate([lookups]);
   const waited = waits.filter(({ ms }) => ms >= 1000).map(({ reason, ms }) => `${duration(Math.floor(ms / 1000))} for ${reason}`);
+  const cause = (one) => [h("br"), `${Math.round(one.percent)} % for ${one.kind} `, h("code", null, one.name)];
   const limit = maxmemory > 0 ? ` of ${bytes(maxmemory)}` : "";
   return [
     cores.length > 0 ? h("div.cores.small", null, cores.slice(0, active_cores).map(core)) : h("p.small", null, `${count(ops_per_s)} ops/s. ${product} does not tell the load of cores.`),
     active_cores < cores.length ? hint(`Active cores: ${active_cores} of ${cores.length}. The others are parked until the load needs them.`) : null,
+    stops?.percent >= 1 ? hint(`All cores stood still for ${Math.round(stops.percent)} % of the last ten seconds.`, stops.causes.map(cause)) : null,
     waited.length > 0 ? hint(`Clients have waited, in sum: ${waited.join(", ")}.`) : null,
     compression && hint(`Compression keeps ${bytes(compression.plain)} of values in ${bytes(compression.stored)}. It has taken ${duration(compression.cpu_s)} of CPU time.`),
     miss_ratios && missCurve(miss_ratios, maxmemory),

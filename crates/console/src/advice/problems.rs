@@ -415,3 +415,31 @@ pub const STARVED: Problem = problem(
     "A core waits for a processor",
     "Give the node fewer cores or a higher CPU quota, or run less other work on its machine.",
 );
+pub const SCRIPTS_STOP_CORES: Problem = problem(
+    Warning,
+    0,
+    "Scripts stop all cores of a node",
+    "Declare all keys of the script in KEYS, or give them one hash tag, as with a BullMQ prefix in braces: {bull}. Then send \
+     SCRIPT FLUSH, because the node remembers such scripts. A script also stops all cores if it calls KEYS, DBSIZE or INFO, and a \
+     function if its library keeps state in variables.",
+);
+pub const TRANSACTIONS_STOP_CORES: Problem = problem(
+    Warning,
+    0,
+    "Transactions stop all cores of a node",
+    "Send the named command outside of MULTI. If a script is named, give all keys of the transaction and of the script one hash \
+     tag. Then send SCRIPT FLUSH, because the node remembers such scripts.",
+);
+pub const COMMANDS_STOP_CORES: Problem = problem(
+    Warning,
+    0,
+    "Commands stop all cores of a node",
+    "Send these commands less often. Use SCAN in place of KEYS, and INFO keyspace in place of DBSIZE. Give a time series and the \
+     destinations of its rules one hash tag.",
+);
+pub const NODE_STOPS_CORES: Problem = problem(
+    Note,
+    0,
+    "Replication, a load or an import stops all cores of a node",
+    "If a replica falls behind by that, give the keys of each transaction and script on its primary one hash tag.",
+);
