@@ -23,6 +23,7 @@ use commands::later::{Dumping, Restored, Restoring};
 use commands::{Gathered, Session, Steps};
 use engine::{LentCore, Reading, SnapshotFormat};
 use keyspace::{FreeChain, LentSlot};
+use replication::log::Sealed;
 use resp::{OwnedBatch, Reply};
 use slot::{Slot, SlotSet};
 use std::sync::Arc;
@@ -47,6 +48,8 @@ pub enum Message {
     Done(Box<Batch>),
     /// Answer, to the owner of an entry: all commands of your share have run.
     Answered(Box<Commands>),
+    /// Answer, to the owner of the entry with this number: the log of your share, which has late commands.
+    Part(Box<(u32, Sealed)>),
     /// Answer, to the owner of a window, with the ticket of its errand: all commands of this lane have run.
     LaneRan(Box<(u64, Lane)>),
     /// Answer, to the runner: your loan.
@@ -191,6 +194,7 @@ impl Message {
             Message::Slices(slices) => Some(&mut slices.highest),
             Message::Closed(_)
             | Message::LaneRan(_)
+            | Message::Part(_)
             | Message::Parking(_)
             | Message::ParkingProgress(_)
             | Message::Frees(_)

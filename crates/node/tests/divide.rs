@@ -105,8 +105,7 @@ fn the_removal_of_a_key_that_a_blocked_command_finds_expired_is_logged_before_a_
 /// Checks that the merged log has a DEL before the value `new`.
 fn assert_removal_is_logged_first(mut node: Node) {
     node.log.sort_by_key(|sealed| sealed.number);
-    let numbers = node.log.chunk_by(|one, next| one.number == next.number);
-    let log = Vec::from_iter(numbers.flat_map(|parts| replication::join(parts).bytes));
+    let log = Vec::from_iter(node.log.into_iter().flat_map(|sealed| sealed.bytes));
     let log = String::from_utf8(log).expect("text");
     assert!(log.find("DEL").expect("the key has expired") < log.find("new").expect("it is set"), "{log}");
 }

@@ -5,8 +5,8 @@
 //!                      '-- 812, with the other cores     '-- 815, alone
 //! ```
 //!
-//! 1. Every number that is drawn is sealed: by the core that drew it, or in parts by all cores that take part in an
-//!    entry. So no number is missing, and a merge of all parts only ever waits for the next number.
+//! 1. Every number is sealed by the core that has drawn it. If that is the owner of an entry, it joins the parts of all cores that take
+//!    part. So no number is missing, and the merge only ever waits for the next one.
 //! 2. A core seals in the order of its numbers. Changes that it made before an entry go with its part of that entry.
 //! 3. A part that comes too late is empty, and its changes go under the core's next number. This happens when the entry
 //!    waited for a tour, or for a slot that another core had borrowed and changed under a higher number. Both batches say so,
@@ -253,27 +253,49 @@ impl CoreLog {
         }
     }
 
-    /// Does the same as [`CoreLog::seal_part`] for commands. If they come too late, the log waits for them even if they have only
-    /// read: they may have seen a change with a higher number.
-    pub fn seal_commands(&mut self, number: u64, parts: u8) {
+    /// Seals this core's part of an entry with commands into `part`, which is empty. If the commands come too late, the log waits for
+    /// them even if they have only read: they may have seen a change with a higher number.
+    pub fn seal_part(&mut self, number: u64, part: &mut Sealed) {
         self.changed |= self.wanted;
-        self.seal_part(number, parts);
+        self.seal_in_order(number, part);
     }
 
-    /// Seals this core's part of an entry. `parts` cores seal a part under this number.
-    pub fn seal_part(&mut self, number: u64, parts: u8) {
-        let is_late = number <= self.floor.max(self.last);
-        if is_late {
-            self.units.iter_mut().for_each(|unit| unit.tag = 0);
-            let is_late = u32::from(self.changed && self.wanted);
-            self.owed += is_late;
-            let late = std::mem::take(&mut self.late) + is_late;
-            return self.publish(Sealed { number, parts, late, ..Sealed::default() });
+    /// Seals the number of one of this core's entries to which no other core adds a part.
+    pub fn seal_entry(&mut self, number: u64) {
+        let mut sealed = Sealed::default();
+        self.seal_in_order(number, &mut sealed);
+        self.publish(sealed);
+    }
+
+    /// Joins the parts of one of this core's entries.
+    pub fn seal_joined<'a>(&mut self, number: u64, parts: impl Iterator<Item = &'a Sealed> + Clone) {
+        if self.wanted {
+            self.publish(Sealed::join(number, parts));
         }
+    }
+
+    /// Moves the changes without a number into an empty batch, unless it is too late for this number (rule 3).
+    fn seal_in_order(&mut self, number: u64, into: &mut Sealed) {
+        if number > self.floor.max(self.last) {
+            return self.seal_into(number, into);
+        }
+        self.units.iter_mut().for_each(|unit| unit.tag = 0);
+        let is_late = u32::from(self.changed && self.wanted);
+        self.owed += is_late;
+        (into.number, into.late) = (number, std::mem::take(&mut self.late) + is_late);
+    }
+
+    /// Gives the changes this number. The log goes on in the memory of the empty batch that gets them.
+    fn seal_into(&mut self, number: u64, into: &mut Sealed) {
         self.give_number(number);
-        let (units, bytes) = (std::mem::take(&mut self.units), std::mem::take(&mut self.bytes));
-        let (late, completes) = (std::mem::take(&mut self.late), std::mem::take(&mut self.owed));
-        self.publish(Sealed { number, parts, late, completes, units, bytes });
+        if !self.units.is_empty() {
+            let follow = |expected: usize, last: usize| (expected + last * 3 / 2) / 2 + 1;
+            let (units, bytes) = (follow(self.expected.0, self.units.len()), follow(self.expected.1, self.bytes.len()));
+            self.expected = (units.min(EXPECTED_UNITS), bytes.min(EXPECTED_BYTES));
+            std::mem::swap(&mut self.units, &mut into.units);
+            std::mem::swap(&mut self.bytes, &mut into.bytes);
+        }
+        (into.number, into.late, into.completes) = (number, std::mem::take(&mut self.late), std::mem::take(&mut self.owed));
     }
 
     /// Returns whether there are changes without a number.
@@ -291,10 +313,9 @@ impl CoreLog {
     pub fn seal(&mut self, number: Option<u64>) -> u64 {
         if let Some(number) = number {
             // The changes may have gone with a part of an entry meanwhile. The number is sealed even then.
-            self.give_number(number);
-            let (units, bytes) = (std::mem::take(&mut self.units), std::mem::take(&mut self.bytes));
-            let (late, completes) = (std::mem::take(&mut self.late), std::mem::take(&mut self.owed));
-            self.publish(Sealed { number, parts: 1, late, completes, units, bytes });
+            let mut sealed = Sealed::default();
+            self.seal_into(number, &mut sealed);
+            self.publish(sealed);
         }
         assert!(!self.changed, "what was changed has a number");
         self.last
@@ -310,12 +331,6 @@ impl CoreLog {
 
     fn publish(&mut self, sealed: Sealed) {
         if self.wanted {
-            if !sealed.units.is_empty() {
-                let (units, bytes) = (sealed.units.len(), sealed.bytes.len());
-                let follow = |expected: usize, last: usize| (expected + last * 3 / 2) / 2 + 1;
-                let (units, bytes) = (follow(self.expected.0, units), follow(self.expected.1, bytes));
-                self.expected = (units.min(EXPECTED_UNITS), bytes.min(EXPECTED_BYTES));
-            }
             self.published_bytes += sealed.bytes.len();
             self.published.push_back(sealed);
         }
@@ -348,7 +363,9 @@ mod tests {
     fn a_part_that_waits_is_missing_until_it_is_done() {
         let mut log = CoreLog { wanted: true, ..CoreLog::default() };
         log.delay(2);
-        log.seal_part(5, 2);
+        let mut part = Sealed::default();
+        log.seal_part(5, &mut part);
+        log.seal_joined(5, [&part].into_iter());
         log.complete();
         assert!(log.is_open(), "the next number tells of it");
         log.seal(Some(7));

@@ -31,7 +31,7 @@ pub use feeder::{Feeder, GET_ACK, Misuse, OutputLimit, PING, ReplicaFacts, Repli
 pub use gather::{GATHER_US, Gather};
 pub use history::{FullSyncNeeded, History, ReplicationId};
 pub use link::{Event, Greeting, Link, LinkError, Product, acknowledgement};
-pub use merge::{Awaited, Merge, Passed, join};
+pub use merge::{Awaited, Merge, Passed};
 pub use offered::Offered;
 pub use stream::{Appended, Hold, Position, Stream};
 pub use waits::{Acknowledged, Offsets, Wait, Waits};

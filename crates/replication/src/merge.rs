@@ -5,8 +5,7 @@
 //!     core 1:  . 4 5 . 7 .    -->                       MULTI .. EXEC around commands that belong together
 //! ```
 //!
-//! 1. Batches are taken in the order of their numbers. No number is left out: a batch, or a part of one, that is
-//!    missing is on its way.
+//! 1. Batches are taken in the order of their numbers. No number is left out: a batch that is missing is on its way.
 //! 2. The stream begins at a cut, which is the moment at which a snapshot was taken. The snapshot has the changes
 //!    before it: those with lower numbers than the cut's, and those before the cut in its own batch.
 //! 3. After every cut the stream names the database again, for replicas that begin to read there.
@@ -21,8 +20,6 @@ use std::collections::BTreeMap;
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 
-/// The memory of a batch with up to so many bytes is kept, to join the next parts in it.
-const SPARE_BYTES: usize = 256 << 10;
 
 /// The point that the merge has just passed. The bytes before it have been written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,13 +36,8 @@ pub enum Awaited {
     /// Any batch may be the next one.
     #[default]
     AnyBatch,
-    /// The merge needs all parts of a number.
-    Parts {
-        /// The number.
-        number: u64,
-        /// How many of its parts have come.
-        have_come: usize,
-    },
+    /// The merge needs the batch with this number.
+    Number(u64),
     /// The merge can go on.
     Nothing,
 }
@@ -53,10 +45,8 @@ pub enum Awaited {
 impl Awaited {
     /// Notes that a batch has come.
     pub fn handle_batch(&mut self, sealed: &Sealed) {
-        match self {
-            Awaited::Parts { number, .. } if *number != sealed.number => {}
-            Awaited::Parts { have_come, .. } if *have_come + 1 < usize::from(sealed.parts) => *have_come += 1,
-            _ => *self = Awaited::Nothing,
+        if !matches!(*self, Awaited::Number(number) if number != sealed.number) {
+            *self = Awaited::Nothing;
         }
     }
 }
@@ -64,8 +54,8 @@ impl Awaited {
 /// Puts the cores' batches in order.
 #[derive(Debug, Default)]
 pub struct Merge {
-    /// Batches that wait for an earlier one, or for missing parts.
-    early: BTreeMap<u64, Vec<Sealed>>,
+    /// Batches that wait for an earlier one.
+    early: BTreeMap<u64, Sealed>,
     /// How many bytes these batches have.
     early_bytes: usize,
     /// The number of the next batch; 0 before the first cut.
@@ -81,8 +71,6 @@ pub struct Merge {
     is_stuck: bool,
     /// The batches that wait for these parts, as one.
     span: Option<Sealed>,
-    /// A batch that is written. Its memory is likely to be in the cache.
-    spare: Option<Sealed>,
 }
 
 impl Merge {
@@ -101,17 +89,16 @@ impl Merge {
         self.is_stuck = is_stuck;
     }
 
-    /// Adds a batch, or a part of one, that a core has sealed.
+    /// Adds a batch that a core has sealed.
     pub fn push(&mut self, sealed: Sealed) {
         if self.next == 0 && sealed.units.iter().any(|unit| unit.cut.is_some() && unit.cut == self.begin) {
             self.next = sealed.number;
             self.early = self.early.split_off(&sealed.number);
-            self.early_bytes = self.early.values().flatten().map(|sealed| sealed.bytes.len()).sum();
+            self.early_bytes = self.early.values().map(|sealed| sealed.bytes.len()).sum();
         }
         if sealed.number >= self.next {
             self.early_bytes += sealed.bytes.len();
-            let parts = usize::from(sealed.parts);
-            self.early.entry(sealed.number).or_insert_with(|| Vec::with_capacity(parts)).push(sealed);
+            self.early.insert(sealed.number, sealed);
         }
     }
 
@@ -124,10 +111,7 @@ impl Merge {
     pub fn awaited(&self) -> Awaited {
         match self.next == 0 || self.early.is_empty() {
             true => Awaited::AnyBatch,
-            false => Awaited::Parts {
-                number: self.next,
-                have_come: self.early.get(&self.next).map_or(0, Vec::len),
-            },
+            false => Awaited::Number(self.next),
         }
     }
 
@@ -196,11 +180,7 @@ impl Merge {
         if from < at {
             write(&sealed.bytes[from..at]);
         }
-        let number = sealed.number;
-        if self.spare.is_none() && sealed.bytes.capacity() <= SPARE_BYTES {
-            self.spare = Some(sealed);
-        }
-        Some(Passed::Number(number))
+        Some(Passed::Number(sealed.number))
     }
 
     /// Takes the next batch, together with those that bring its late parts.
@@ -217,24 +197,13 @@ impl Merge {
         self.span.take_if(|_| self.is_stuck)
     }
 
-    /// Takes the next batch, if all of its parts are there.
+    /// Takes the next batch, if it has come.
     fn take_next(&mut self) -> Option<Sealed> {
-        let parts = self.early.get(&self.next)?;
-        if parts.len() < usize::from(parts[0].parts) {
-            return None;
-        }
-        let mut parts = self.early.remove(&self.next)?;
+        let sealed = self.early.remove(&self.next)?;
         self.next += 1;
-        for part in &parts {
-            self.missing_parts = (self.missing_parts + part.late).saturating_sub(part.completes);
-        }
-        self.early_bytes -= parts.iter().map(|part| part.bytes.len()).sum::<usize>();
-        if parts.len() == 1 {
-            return parts.pop();
-        }
-        let mut whole = self.spare.take().unwrap_or_default();
-        join_into(&mut whole, &parts);
-        Some(whole)
+        self.missing_parts = (self.missing_parts + sealed.late).saturating_sub(sealed.completes);
+        self.early_bytes -= sealed.bytes.len();
+        Some(sealed)
     }
 
     fn write_unit(&mut self, unit: Unit, bytes: &[u8], write: &mut impl FnMut(&[u8])) {
@@ -281,41 +250,6 @@ fn extend_span(span: &mut Sealed, next: &Sealed) {
     }
 }
 
-/// Joins the parts of an entry to one batch: first the changes that each core made before the entry, then the effects
-/// of the entry's commands, in their order. The effects of one command on several cores become one unit.
-pub fn join(parts: &[Sealed]) -> Sealed {
-    let mut whole = Sealed::default();
-    join_into(&mut whole, parts);
-    whole
-}
-
-/// Does the same as [`join`] in the memory of an earlier batch.
-fn join_into(whole: &mut Sealed, parts: &[Sealed]) {
-    let mut units = Vec::with_capacity(parts.iter().map(|part| part.units.len()).sum());
-    for part in parts {
-        units.extend(part.units.iter().zip(part.units_with_bytes().map(|(_, bytes)| bytes)));
-    }
-    // Small numbers are sorted much faster than the units themselves.
-    let mut order: Vec<u64> =
-        units.iter().zip(0..).map(|((unit, _), at)| u64::from(unit.tag) << 32 | at).collect();
-    order.sort_unstable();
-    (whole.number, whole.parts, whole.late, whole.completes) = (parts[0].number, 1, 0, 0);
-    whole.units.clear();
-    whole.bytes.clear();
-    whole.bytes.reserve(parts.iter().map(|part| part.bytes.len()).sum());
-    for (unit, bytes) in order.into_iter().map(|key| units[key as u32 as usize]) {
-        whole.bytes.extend_from_slice(bytes);
-        match whole.units.last_mut() {
-            Some(last) if unit.tag != 0 && last.tag == unit.tag && last.db == unit.db => {
-                last.commands += unit.commands;
-                last.len += unit.len;
-                last.last_db = unit.last_db;
-            }
-            _ => whole.units.push(*unit),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -337,7 +271,6 @@ mod tests {
         let bytes = units.iter().flat_map(|unit| unit.1.clone()).collect();
         Sealed {
             number,
-            parts: 1,
             units: units.iter().map(|unit| unit.0).collect(),
             bytes,
             ..Sealed::default()
@@ -401,18 +334,16 @@ mod tests {
     #[test]
     fn parts_of_an_entry_are_written_in_the_order_of_its_commands() {
         let tagged = |tag: u32, (unit, bytes): (Unit, Vec<u8>)| (Unit { tag, ..unit }, bytes);
-        let part = |units: &[(Unit, Vec<u8>)]| Sealed { parts: 2, ..sealed(2, units) };
         let mut merge = Merge::starting_at(1);
         merge.push(sealed(1, &[cut(1)]));
         drain(&mut merge);
-        merge.push(part(&[
-            commands(0, &["before "]),
-            tagged(2, commands(0, &["b "])),
-            tagged(3, commands(0, &["half "])),
-        ]));
+        let parts = [
+            sealed(2, &[commands(0, &["before "]), tagged(2, commands(0, &["b "])), tagged(3, commands(0, &["half "]))]),
+            sealed(2, &[tagged(1, commands(0, &["a "])), tagged(3, commands(0, &["other "]))]),
+        ];
         merge.push(sealed(3, &[commands(0, &["behind "])]));
-        assert_eq!((drain(&mut merge), merge.waiting_bytes()), (String::new(), 21));
-        merge.push(part(&[tagged(1, commands(0, &["a "])), tagged(3, commands(0, &["other "]))]));
+        assert_eq!((drain(&mut merge), merge.waiting_bytes()), (String::new(), 7));
+        merge.push(Sealed::join(2, parts.iter()));
         let (select, multi, exec) =
             ("*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n", "*1\r\n$5\r\nMULTI\r\n", "*1\r\n$4\r\nEXEC\r\n");
         assert_eq!(
@@ -435,36 +366,18 @@ mod tests {
     }
 
     #[test]
-    fn only_the_last_part_of_the_next_number_ends_the_wait() {
+    fn only_the_next_number_ends_the_wait() {
         let mut merge = Merge::starting_at(1);
         merge.push(sealed(1, &[cut(1)]));
         drain(&mut merge);
         assert_eq!(merge.awaited(), Awaited::AnyBatch);
-        let part = |number| Sealed { parts: 3, ..sealed(number, &[]) };
-        merge.push(part(2));
+        merge.push(sealed(3, &[]));
         let mut awaited = merge.awaited();
-        let has_ended = [3, 2, 3, 3, 2, 4].map(|number| {
-            awaited.handle_batch(&part(number));
+        let has_ended = [4, 2, 5].map(|number| {
+            awaited.handle_batch(&sealed(number, &[]));
             awaited == Awaited::Nothing
         });
-        assert_eq!(has_ended, [false, false, false, false, true, true]);
-    }
-
-    #[test]
-    fn a_late_part_leaves_the_stream_open() {
-        let mut merge = Merge::starting_at(1);
-        merge.push(sealed(1, &[cut(1)]));
-        let part = |units: &[(Unit, Vec<u8>)]| Sealed { parts: 2, ..sealed(2, units) };
-        merge.push(part(&[commands(0, &["half "])]));
-        merge.push(Sealed { late: 1, ..part(&[]) });
-        drain(&mut merge);
-        assert!(!merge.is_whole());
-        merge.push(sealed(3, &[commands(0, &["other "])]));
-        drain(&mut merge);
-        assert!(!merge.is_whole());
-        merge.push(Sealed { completes: 1, ..sealed(4, &[commands(0, &["rest "])]) });
-        drain(&mut merge);
-        assert!(merge.is_whole());
+        assert_eq!(has_ended, [false, true, true]);
     }
 
     /// Returns a merge that keeps one half of a command back, in database 0.
@@ -472,8 +385,8 @@ mod tests {
         let mut merge = Merge::starting_at(1);
         merge.push(sealed(1, &[cut(1), commands(0, &["first "])]));
         drain(&mut merge);
-        merge.push(Sealed { parts: 2, ..sealed(2, &[commands(0, &["half "])]) });
-        merge.push(Sealed { parts: 2, late: 1, ..sealed(2, &[]) });
+        let parts = [sealed(2, &[commands(0, &["half "])]), Sealed { late: 1, ..sealed(2, &[]) }];
+        merge.push(Sealed::join(2, parts.iter()));
         assert_eq!(drain(&mut merge), "");
         merge
     }
@@ -482,6 +395,7 @@ mod tests {
     fn everything_up_to_a_late_part_is_one_transaction() {
         let mut merge = with_half();
         merge.push(sealed(3, &[commands(1, &["x ", "y "])]));
+        assert_eq!((drain(&mut merge).as_str(), merge.is_whole()), ("", false));
         merge.push(Sealed { completes: 1, ..sealed(4, &[commands(0, &["rest "])]) });
         merge.push(sealed(5, &[commands(0, &["behind "])]));
         assert_eq!(

@@ -155,7 +155,7 @@ mod tests {
         stream.history.begin(ReplicationId::NONE, 1024);
         stream.merge = Some(Merge::starting_at(CUT));
         let units = vec![Unit { cut: Some(CUT), ..Unit::default() }];
-        stream.handle_sealed(Sealed { number: 1, parts: 1, units, ..Sealed::default() });
+        stream.handle_sealed(Sealed { number: 1, units, ..Sealed::default() });
         assert_eq!(stream.poll_cut(|_| {}), Some(CUT));
         assert_eq!(whole(&mut stream), [Some(1)]);
         stream
@@ -163,7 +163,7 @@ mod tests {
 
     fn change(number: u64, len: usize) -> Sealed {
         let units = vec![Unit { commands: 1, len, ..Unit::default() }];
-        Sealed { number, parts: 1, units, bytes: vec![0; len], ..Sealed::default() }
+        Sealed { number, units, bytes: vec![0; len], ..Sealed::default() }
     }
 
     /// Returns for each batch that is in order its number, or `None` if a change lacks a part there.

@@ -98,7 +98,7 @@ impl Core {
             return self.lend(loan);
         }
         let shares = loan.homes().map(|home| (home, Task::Lend(Arc::clone(&loan))));
-        self.make_entry(shares.chain([(self.id, Task::Seal(1))]));
+        self.make_entry(shares.chain([(self.id, Task::Seal)]));
     }
 
     /// What the next commands want: all of an atomic batch; else the next one, and those behind it that have several

@@ -12,7 +12,7 @@
 //!    by each core for its own keys (`Command::joined`): MGET shows one moment, and MSET is seen whole. Those behind the
 //!    first other one follow when these have been answered.
 //! 2. A connection waits only for the cores that have commands of its own.
-//! 3. Shares come back to their owner, which uses their memory again.
+//! 3. Shares come back to their owner, which joins their parts of the log, and uses their memory again.
 //! 4. Cores do their shares side by side, so nothing is divided whose order a listener could tell (rule R14). A command whose
 //!    events a subscriber may hear is not divided. A write of a key that a cache has is the last command that is: the cache
 //!    is told before the rest runs. Monitors get their lines from this core, in the order of the commands.
@@ -37,6 +37,8 @@ use commands::{Command, ReplyMode, Row, Session};
 use cross_core::order::{Order, Stamp};
 use engine::Found;
 use engine::{KeysAre, Request};
+use replication::CoreLog;
+use replication::log::Sealed;
 use resp::{Args, Mark, OwnedBatch, Reply};
 use slot::Slot;
 use smallvec::SmallVec;
@@ -92,6 +94,9 @@ struct Entry {
     out: usize,
     /// Whether shares are out, and one of the commands is a write.
     writes: bool,
+    /// How many parts of the log have not come, and those that have come ahead of their shares.
+    missing_parts: usize,
+    parts_ahead: Vec<Sealed>,
     /// Bytes of the shares that are spares.
     spare_bytes: usize,
 }
@@ -107,8 +112,18 @@ impl Entry {
         share.get_or_insert_default()
     }
 
+    /// Counts a part of the log that has come. With the last one, the entry's number is sealed.
+    fn count_part(&mut self, number: u64, log: &mut CoreLog) {
+        self.missing_parts -= 1;
+        if self.missing_parts == 0 {
+            let parts = self.used_shares().filter(|(_, share)| share.seals).filter_map(|(_, share)| share.part.as_ref());
+            log.seal_joined(number, parts.chain(&self.parts_ahead));
+            self.parts_ahead.clear();
+        }
+    }
+
     /// Returns the shares with commands that are not out, each with its core.
-    fn used_shares(&self) -> impl Iterator<Item = (u8, &Commands)> {
+    fn used_shares(&self) -> impl Iterator<Item = (u8, &Commands)> + Clone {
         slot::ones(self.cores).filter_map(|core| Some((core, self.shares[usize::from(core)].as_deref()?)))
     }
 }
@@ -379,7 +394,7 @@ impl Core {
             share.batch.push(args());
             let tag = entry.sources.len() as u32 + 1;
             share.pieces.push(Piece::new(index, at, place, tag, false).with_put_off(i >= only_reads_from));
-            share.parts |= u8::from(i < logged_until);
+            share.seals |= i < logged_until;
             entry.sources.push(Source::Core(home));
         }
         let rest = (until < scratch.found.len()).then(|| scratch.batch.to_owned(bytes, until));
@@ -451,7 +466,7 @@ impl Core {
             let key = keys.map(|(key, _)| first + key * step).next().expect("it has one there");
             let place = self.engine.keyspace.locate(args.get(key));
             share.pieces.push(Piece::new(index, first, place, tag, is_counted).with_put_off(may_be_put_off));
-            share.parts |= u8::from(is_logged);
+            share.seals |= is_logged;
             is_counted = true;
         }
         entry.sources.push(match (homes.count_ones(), row.joined) {
@@ -523,24 +538,18 @@ impl Core {
     fn send_entry(&mut self, number: u32) {
         self.entries.has_divided = true;
         let mut entry = std::mem::take(&mut self.entries.entries[number as usize]);
-        let writers =
-            entry.used_shares().fold(0, |cores, (core, share)| cores | u64::from(share.parts > 0) << core);
-        let writes = writers != 0;
-        // The owner has a part of each number, too: what its own commands did before belongs there.
-        let sealers = writers | u64::from(writes) << self.id;
-        let parts = sealers.count_ones() as u8;
+        let writes = entry.used_shares().any(|(_, share)| share.seals);
+        if writes {
+            // The owner has a part of each number, too: what its own commands did before belongs there.
+            let own = entry.use_share(self.id);
+            (own.owner, own.entry, own.seals) = (self.id, number, true);
+        }
         (entry.left, entry.writes) = (entry.members.len(), writes);
         let stamp = Arc::new(Stamp::default());
-        for core in slot::ones(entry.cores | sealers) {
-            let task = match entry.shares[usize::from(core)].take_if(|_| entry.cores & 1 << core != 0) {
-                Some(mut share) => {
-                    share.parts = if sealers & 1 << core != 0 { parts } else { 0 };
-                    entry.out += 1;
-                    Task::Commands(share)
-                }
-                None => Task::Seal(parts),
-            };
-            self.give_share(core, Share { stamp: Arc::clone(&stamp), task });
+        for core in slot::ones(entry.cores) {
+            let share = entry.shares[usize::from(core)].take().expect("it is in use");
+            (entry.out, entry.missing_parts) = (entry.out + 1, entry.missing_parts + usize::from(share.seals));
+            self.give_share(core, Share { stamp: Arc::clone(&stamp), task: Task::Commands(share) });
         }
         self.entries.entries[number as usize] = entry;
         self.add_entry(stamp, writes);
@@ -562,7 +571,14 @@ impl Core {
     /// Seals nothing under a number that was drawn in vain: readers of the log wait for each number.
     pub fn give_up_number(&mut self, lost: u64) {
         let stamp = Arc::new(Stamp::at(cross_core::order::Place::of(lost)));
-        self.handle_share(Share { stamp, task: Task::Seal(1) });
+        self.handle_share(Share { stamp, task: Task::Seal });
+    }
+
+    /// The part of the log has come of a share that has late commands.
+    pub(crate) fn part_has_come(&mut self, entry: u32, part: Sealed) {
+        let (entry, number) = (&mut self.entries.entries[entry as usize], part.number);
+        entry.parts_ahead.push(part);
+        entry.count_part(number, &mut self.engine.log);
     }
 
     /// A share of this core's has come back from a core, with the replies.
@@ -581,7 +597,9 @@ impl Core {
             }
         }
         commands.shown.drain(..).for_each(|(member, shown)| entry.members[member as usize].shown.add(shown));
+        let sealed = commands.part.as_ref().filter(|_| commands.seals).map(|part| part.number);
         entry.shares[usize::from(core)] = Some(commands);
+        sealed.into_iter().for_each(|sealed| entry.count_part(sealed, &mut self.engine.log));
         entry.out -= 1;
         for at in 0..entry.members.len() {
             let member = &mut entry.members[at];

@@ -135,10 +135,10 @@ impl Core {
         });
         if canary::is_planted(canary::Bug::LanesRunApart) {
             return shares.for_each(|(core, task)| {
-                self.make_entry([(core, task), (owner, Task::Seal(1))].into_iter())
+                self.make_entry([(core, task), (owner, Task::Seal)].into_iter())
             });
         }
-        self.make_entry(shares.chain([(owner, Task::Seal(1))]));
+        self.make_entry(shares.chain([(owner, Task::Seal)]));
     }
 
     /// Runs this core's lanes at the place of their entry.

@@ -96,7 +96,7 @@ impl Order {
         let posts = self.waiting.iter_mut().enumerate().filter(|(_, it)| matches!(it.1.task, Task::Push(..)));
         let (at, (place, share)) = posts.rev().nth(left)?;
         let place = place.filter(|&place| place <= end)?;
-        let Task::Push(from, pushes) = std::mem::replace(&mut share.task, Task::Seal(1)) else {
+        let Task::Push(from, pushes) = std::mem::replace(&mut share.task, Task::Seal) else {
             unreachable!("the share was chosen for its pushes")
         };
         if from != core {
@@ -207,11 +207,11 @@ impl Core {
                 }
                 None => self.locks.request_core(closing),
             },
-            Task::Seal(parts) => self.engine.log.seal_part(place.number(), parts),
+            Task::Seal => self.engine.log.seal_entry(place.number()),
             Task::Push(from, pushes) => {
                 self.order.posts -= 1;
                 if from == self.id {
-                    self.engine.log.seal_part(place.number(), 1);
+                    self.engine.log.seal_entry(place.number());
                 }
                 self.deliver_post(place, from, &pushes.0)
             }
@@ -262,7 +262,7 @@ impl Core {
                 // At once: a later command on the same key has to wait behind it.
                 let parts = self.delay(&mut commands, &mut guest, Delayed { share, command: i }, why, false);
                 late += parts;
-                if commands.parts > 0 {
+                if commands.seals {
                     self.engine.log.delay(parts as u32);
                 }
             }
@@ -277,13 +277,20 @@ impl Core {
         self.claim_share(&mut commands);
         self.engine.log.set_tag(0);
         self.order.keep_guest(guest);
-        match commands.parts {
+        match commands.seals {
+            true => self.engine.log.seal_part(place.number(), commands.part.get_or_insert_default()),
             // Reads may have removed expired keys.
-            0 => self.engine.log.drop_tags(),
-            parts => self.engine.log.seal_commands(place.number(), parts),
+            false => self.engine.log.drop_tags(),
         }
         if late == 0 {
             return self.answer_share(commands);
+        }
+        // The part tells the log that commands are late, and has changes that other clients wait for.
+        if let Some(part) = commands.part.take().filter(|_| commands.seals) {
+            match commands.owner == self.id {
+                true => self.part_has_come(commands.entry, part),
+                false => self.outbox.send(commands.owner, Message::Part(Box::new((commands.entry, part)))),
+            }
         }
         self.order.kept.insert(share, (commands, late));
     }
@@ -441,7 +448,7 @@ impl Core {
             self.run_numbered(&mut guest, &mut reply, args, (&piece, &piece.found()), piece.how(), has_slots);
         commands.slow.extend(self.engine.take_slow_entry().map(|entry| (delayed.command, entry)));
         missing -= 1;
-        let is_awaited = commands.parts > 0;
+        let is_awaited = commands.seals;
         match result {
             Err(why) => {
                 let parts = self.delay(&mut commands, &mut guest, delayed, why, has_slots);

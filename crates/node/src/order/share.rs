@@ -15,6 +15,7 @@ use cross_core::order::Stamp;
 use engine::Found;
 use engine::How;
 use keyspace::Place;
+use replication::log::Sealed;
 use replication::sync::Shown;
 use resp::{Mark, OwnedBatch, Protocol, Reply};
 use slot::Slot;
@@ -42,8 +43,8 @@ pub enum Task {
     Lend(Arc<Loan>),
     /// The core runs no commands until the tour has visited it (rule R4).
     Close(Closing),
-    /// Nothing but to seal its part of the number, of so many: it is the entry's owner.
-    Seal(u8),
+    /// Nothing but to seal the number: it is the entry's owner.
+    Seal,
     /// The core gives these to its clients. The number is the core from which they come.
     Push(u8, Posted),
 }
@@ -65,8 +66,10 @@ pub struct Commands {
     pub trackers: Vec<(u32, Arc<Tracker>)>,
     /// The first command whose key has not been brought into the cache.
     pub prefetched: usize,
-    /// How many cores seal a part of the entry's number, if this one does.
-    pub parts: u8,
+    /// Whether the core seals a part of the entry's number.
+    pub seals: bool,
+    /// That part, unless it has gone ahead because a command is late.
+    pub part: Option<Sealed>,
     /// The replies, in order.
     pub reply: Reply,
     /// Where each of them ends.
@@ -104,13 +107,15 @@ impl Commands {
         self.splits.clear();
         self.slow.clear();
         self.pops.truncate(0);
-        (self.parts, self.highest, self.prefetched) = (0, 0, 0);
+        self.part.iter_mut().for_each(Sealed::clear);
+        (self.seals, self.highest, self.prefetched) = (false, 0, 0);
     }
 
     /// Bytes of its memory, about.
     pub fn memory(&self) -> usize {
         let (pieces, ends) = (self.pieces.capacity(), self.ends.capacity());
-        self.batch.memory() + self.reply.capacity() + pieces * size_of::<Piece>() + ends * size_of::<Mark>()
+        let log = self.part.as_ref().map_or(0, Sealed::memory);
+        self.batch.memory() + self.reply.capacity() + log + pieces * size_of::<Piece>() + ends * size_of::<Mark>()
     }
 
     /// Returns an upper bound for the bytes of its commands, and for those of their replies.

@@ -112,7 +112,7 @@ impl Core {
             return self.handle_share(Share { stamp, task: Task::Close(closing) });
         }
         let shares = slot::ones(cores).map(|core| (core, Task::Close(closing)));
-        self.make_entry(shares.chain([(self.id, Task::Seal(1))]));
+        self.make_entry(shares.chain([(self.id, Task::Seal)]));
     }
 
     /// A tour has this core.

@@ -85,7 +85,7 @@ mod tests {
         assert_eq!((log.number_of(a), log.number_of(b)), (3, 0));
         log.append(0, |_| 1);
         assert_eq!(log.number_of(b), Shown::LATEST);
-        log.seal_part(5, 2);
+        log.seal_entry(5);
         assert_eq!((log.number_of(a), log.number_of(b)), (5, 5));
     }
 
@@ -126,7 +126,7 @@ mod tests {
         let (mut log, a, b) = log();
         log.raise(4);
         log.append_in(Changed::Slot(a), 0, |_| 1);
-        log.seal_part(4, 2);
+        log.seal_entry(4);
         assert_eq!(log.number_of(a), Shown::LATEST);
         log.begin_transaction();
         log.append_in(Changed::Slot(b), 0, |_| 1);

@@ -3,7 +3,7 @@
 //! | the core | it takes the changes of a turn up to |
 //! |---|---|
 //! | is the only active one | 512 KB, or 64 KB if it is busy and another processor is free |
-//! | is one of several | 64 KB, or none if it is busy, because all cores share the desk |
+//! | is one of several | none: a wake-up of the hub serves many requests then, and all cores would share the desk |
 //!
 //! To hand a turn's changes to other threads takes three wake-ups. That is worth it only for much work, and with a processor for it.
 //! The only active core also fsyncs by itself while most of its replies wait for the AOF in any case.
@@ -17,7 +17,7 @@ const FEW_BYTES: usize = 64 << 10;
 const MANY_BYTES: usize = 512 << 10;
 
 /// All times are microseconds.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Load {
     /// The time of the last tick, and how long the thread had been awake until then.
     last: (u64, u64),
@@ -27,19 +27,6 @@ pub struct Load {
     held: usize,
     mostly_waits: bool,
     is_alone: bool,
-}
-
-impl Default for Load {
-    fn default() -> Load {
-        Load {
-            last: (0, 0),
-            desk_bytes: FEW_BYTES,
-            replies: 0,
-            held: 0,
-            mostly_waits: false,
-            is_alone: false,
-        }
-    }
 }
 
 impl Load {
@@ -68,8 +55,7 @@ impl Load {
             // The idle time of the core's own processor is of no use to other threads.
             (true, true) if free() - (1.0 - awake) >= FREE => FEW_BYTES,
             (true, _) => MANY_BYTES,
-            (false, true) => 0,
-            (false, false) => FEW_BYTES,
+            (false, _) => 0,
         };
         if self.replies > 0 {
             self.mostly_waits = 2 * self.held > self.replies;
@@ -89,8 +75,7 @@ mod tests {
             (100, true, 0.4, MANY_BYTES),
             (75, true, 0.7, MANY_BYTES),
             (100, true, 0.5, FEW_BYTES),
-            (70, false, 0.0, FEW_BYTES),
-            (71, false, 0.0, 0),
+            (10, false, 0.0, 0),
         ] {
             let mut load = Load::default();
             load.handle_tick(1_000, 1_000, false, || 0.0);

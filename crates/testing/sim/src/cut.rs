@@ -112,7 +112,7 @@ pub fn units_before(sealed: &Sealed) -> impl Iterator<Item = (u16, &[u8])> {
 }
 
 /// Returns the log number of the turn that has the cut.
-pub fn number_of_cut(log: &BTreeMap<u64, Vec<Sealed>>) -> Option<u64> {
+pub fn number_of_cut(log: &BTreeMap<u64, Sealed>) -> Option<u64> {
     let has_cut = |sealed: &&Sealed| sealed.units.iter().any(|unit| unit.cut == Some(CUT.id));
-    log.values().flatten().find(has_cut).map(|sealed| sealed.number)
+    log.values().find(has_cut).map(|sealed| sealed.number)
 }

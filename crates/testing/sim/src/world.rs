@@ -90,7 +90,7 @@ pub(crate) struct World {
     pub(crate) clients: Vec<Client>,
     /// The last element that was pushed to a queue.
     pub(crate) next_element: u64,
-    log: BTreeMap<u64, Vec<Sealed>>,
+    log: BTreeMap<u64, Sealed>,
     /// The step at which the cut begins, if there is one.
     cut_at: Option<u64>,
     snapshot: cut::Snapshot,
@@ -636,7 +636,7 @@ impl World {
             post.enter(&self.order, |lost| self.cores[number].give_up_number(lost));
         }
         while let Some(sealed) = self.cores[number].poll_sealed() {
-            self.log.entry(sealed.number).or_default().push(sealed);
+            assert_eq!(self.log.insert(sealed.number, sealed), None, "each number is sealed once");
         }
         while let Some((to, message)) = self.cores[number].poll_message() {
             match message.is_answer() {

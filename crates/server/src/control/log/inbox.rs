@@ -1,7 +1,7 @@
 //! The batches of the log on their way from the cores to the merge.
 //!
 //! 1. A core puts in all batches of a turn at once, and the merge takes out all that are there.
-//! 2. The merge is woken when it can go on: when all parts of its next number have come. A full inbox wakes it, too.
+//! 2. The merge is woken when it can go on: when its next number has come. A full inbox wakes it, too.
 //! 3. A core keeps the batches for which there is no room, and its bell rings when there is some.
 
 use replication::Awaited;
@@ -107,8 +107,8 @@ fn unlock(mut state: MutexGuard<'_, State>) {
 mod tests {
     use super::*;
 
-    fn part(number: u64) -> Sealed {
-        Sealed { number, parts: 3, ..Sealed::default() }
+    fn batch(number: u64) -> Sealed {
+        Sealed { number, ..Sealed::default() }
     }
 
     fn is_due(inbox: &LogInbox) -> bool {
@@ -116,20 +116,20 @@ mod tests {
     }
 
     #[test]
-    fn parts_that_have_come_during_a_merge_count() {
+    fn batches_that_have_come_during_a_merge_count() {
         let (inbox, bell) = (LogInbox::default(), Bell::new().expect("an eventfd"));
-        inbox.push([5, 6, 6, 6].map(part).into_iter(), 0, &bell);
-        inbox.set_awaited(Awaited::Parts { number: 5, have_come: 1 });
+        inbox.push([6, 7].map(batch).into_iter(), 0, &bell);
+        inbox.set_awaited(Awaited::Number(5));
         assert!(!is_due(&inbox));
-        inbox.push([5, 7].map(part).into_iter(), 1, &bell);
+        inbox.set_awaited(Awaited::Number(6));
         assert!(is_due(&inbox));
     }
 
     #[test]
     fn a_full_inbox_is_due_and_keeps_the_bell_of_a_refused_core() {
         let (inbox, bell) = (LogInbox::default(), Bell::new().expect("an eventfd"));
-        inbox.set_awaited(Awaited::Parts { number: 0, have_come: 0 });
-        assert_eq!(inbox.push((1..).map(part), 0, &bell), Some(part(MOST_BATCHES as u64 + 1)));
+        inbox.set_awaited(Awaited::Number(0));
+        assert_eq!(inbox.push((1..).map(batch), 0, &bell), Some(batch(MOST_BATCHES as u64 + 1)));
         assert!(is_due(&inbox) && inbox.lock().bells.len() == 1);
         assert!(inbox.take(&mut Vec::new()) && inbox.lock().bells.is_empty());
     }

@@ -153,7 +153,7 @@ impl Log {
     /// Begins a merge at a cut that the caller makes.
     pub fn merge_from_cut(&self, cut: u64) {
         self.stream.borrow_mut().merge = Some(Merge::starting_at(cut));
-        // The parts for which an earlier merge has waited may never come.
+        // The batch for which an earlier merge has waited may never come.
         self.tell_awaited();
     }
 

@@ -82,6 +82,6 @@ impl World {
     }
 
     fn logged_bytes(&self, highest: u64) -> usize {
-        self.log.range(..=highest).flat_map(|(_, parts)| parts).map(|part| part.bytes.len()).sum()
+        self.log.range(..=highest).map(|(_, sealed)| sealed.bytes.len()).sum()
     }
 }

@@ -5,8 +5,7 @@ use crate::client::encode;
 use crate::cut::{self, units};
 use crate::model::{State, joined, sorted, text};
 use commands::Now;
-use node::{Core, Sealed};
-use replication::join;
+use node::Core;
 use std::sync::Arc;
 
 impl World {
@@ -50,17 +49,12 @@ impl World {
         cut::number_of_cut(&self.log).is_some()
     }
 
-    /// Applies the merged log to an empty core, and returns the core's keys. Fails if a number is missing in the log,
-    /// or a part of one.
+    /// Applies the merged log to an empty core, and returns the core's keys. Fails if a number is missing in the log.
     pub(super) fn replay(&self) -> Result<Option<State>, String> {
-        for number in 1..=self.order.now() {
-            let parts = self.log.get(&number).map_or(&[][..], Vec::as_slice);
-            if parts.is_empty() || parts.iter().any(|part| usize::from(part.parts) != parts.len()) {
-                return Err(format!("number {number} was drawn, and this was sealed: {parts:?}"));
-            }
+        if let Some(number) = (1..=self.order.now()).find(|number| !self.log.contains_key(number)) {
+            return Err(format!("number {number} was drawn, and not sealed"));
         }
-        let all: Vec<Sealed> = self.log.values().map(|parts| join(parts)).collect();
-        Ok(Some(replay(&State::default(), all.iter().flat_map(|sealed| units(sealed, false)))))
+        Ok(Some(replay(&State::default(), self.log.values().flat_map(|sealed| units(sealed, false)))))
     }
 
     /// Applies the log after the cut to a core with the keys of the snapshot, and returns the core's keys. Returns
@@ -68,15 +62,13 @@ impl World {
     pub(super) fn replay_from_cut(&self) -> Result<Option<State>, String> {
         let Some(cut) = cut::number_of_cut(&self.log) else { return Ok(None) };
         let keys = self.snapshot.keys()?;
-        let before: Vec<Sealed> = self.log.range(..=cut).map(|(_, parts)| join(parts)).collect();
-        let at_cut = replay(&State::default(), before.iter().flat_map(cut::units_before));
+        let at_cut = replay(&State::default(), self.log.range(..=cut).flat_map(|(_, it)| cut::units_before(it)));
         if keys != at_cut {
             return Err(format!(
                 "the snapshot is not the data of its cut: it has {keys:?}, and the cut {at_cut:?}"
             ));
         }
-        let behind: Vec<Sealed> = self.log.range(cut..).map(|(_, parts)| join(parts)).collect();
-        let units = behind.iter().flat_map(|sealed| units(sealed, sealed.number == cut));
+        let units = self.log.range(cut..).flat_map(|(_, sealed)| units(sealed, sealed.number == cut));
         Ok(Some(replay(&keys, units)))
     }
 }

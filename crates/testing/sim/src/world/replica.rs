@@ -36,8 +36,8 @@ impl World {
         const BEGINNING: u64 = u64::MAX;
         let mut merge = Merge::starting_at(cut.unwrap_or(BEGINNING));
         let units = vec![Unit { cut: Some(BEGINNING), ..Unit::default() }];
-        merge.push(Sealed { number: 1, parts: 1, units, ..Sealed::default() });
-        self.log.values().flatten().for_each(|it| merge.push(Sealed { number: it.number + 1, ..it.clone() }));
+        merge.push(Sealed { number: 1, units, ..Sealed::default() });
+        self.log.values().for_each(|it| merge.push(Sealed { number: it.number + 1, ..it.clone() }));
         let mut stream = Vec::new();
         while merge.poll(|bytes| stream.extend_from_slice(bytes)).is_some() {}
         stream

@@ -11,7 +11,7 @@
 //!    one working disk. With `min-sync-replicas 1` it needs two, whose fsyncs take half a node timeout at most.
 //! 2. An orderly stop ends no worse than `kill -9` at the same moment: it leaves no shard down, and loses no earlier write, unless
 //!    the kill does. A shard may stay down if it keeps writes that the kill loses. With sync commit, it may also if the nodes that
-//!    run lack an acknowledged write.
+//!    run lack an acknowledged write, or if a shard has no record yet: the first one needs all nodes, however one of them has ended.
 //! 3. If the first fault hits a primary, and all nodes come back with their whole AOF, only the last writes before a crash are lost. On a
 //!    slow disk, a primary takes longer than the node timeout to start, so the crash of its replica counts, too. With sync commit, no
 //!    write is ever lost, and no operator is needed. The exception is a power loss of all members without `appendfsync always`.
@@ -100,7 +100,7 @@ impl Pair {
 #[derive(Debug, Default)]
 struct Outcome {
     serves: bool,
-    /// Whether each shard had a running node with all acknowledged writes.
+    /// Whether each shard had a running node with all acknowledged writes, and a record if it needs one.
     has_all_writes: bool,
     /// How many writes are lost that were acknowledged before the second fault.
     lost_before: usize,
@@ -219,7 +219,7 @@ impl Pairs {
         let second_us = run.site.now_us();
         pair.second.make(run, REBOOT_US)?;
         let serves = await_service(run, self.shape)?;
-        let has_all_writes = each_shard_has(run, |host| has_all_writes(run, host));
+        let has_all_writes = each_shard_has(run, |host| has_all_writes(run, host) && run.site.has_record(host));
         let has_lost_members = repair(run)?;
         lost(run).try_for_each(|write| run.operator.check_loss(write))?;
         if !has_lost_members {

@@ -234,6 +234,11 @@ impl Site {
         !self.layout.has_sync_commit() || self.records[node.shard].members.iter().any(is_it)
     }
 
+    /// Returns whether sync commit has begun in the shard of a host, or is not wanted.
+    pub fn has_record(&self, host: usize) -> bool {
+        !self.layout.has_sync_commit() || !self.records[self.nodes[host].shard].members.is_empty()
+    }
+
     /// Returns whether power losses have ended the copies of all members of a shard.
     pub fn has_lost_all_members(&self, shard: usize) -> bool {
         let members = &self.records[shard].members;
