@@ -5,5 +5,6 @@ mod harness;
 
 mod apply;
 mod load;
+mod prefixes;
 mod rare_commands;
 mod snapshot;

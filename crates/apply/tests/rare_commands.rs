@@ -15,7 +15,7 @@ fn stream(commands: &[&str]) -> Vec<u8> {
 }
 
 fn has_run(applier: &mut Applier, errand: &Errand) {
-    applier.handle_ran(Ran { ticket: errand.ticket, errors: Default::default() }).expect("well formed");
+    applier.handle_ran(Ran { ticket: errand.ticket, ..Ran::default() }).expect("well formed");
 }
 
 /// Returns all steps for a stream. Its errands succeed without running.
@@ -189,11 +189,9 @@ fn malformed_bytes_are_reported_when_the_commands_before_them_are_applied() {
     let (mut applier, good) = (Applier::new(rules(1), 0, 0), stream(&["SET a 1"]));
     applier.handle_bytes(&[&good[..], b"*1\r\nnonsense\r\n", &good].concat()).expect("a command comes first");
     let Some(Step::Run(_, errand)) = applier.poll_step() else { panic!("no errand") };
-    applier
-        .handle_ran(Ran { ticket: errand.ticket + 1, errors: Default::default() })
-        .expect("it is another's");
+    applier.handle_ran(Ran { ticket: errand.ticket + 1, ..Ran::default() }).expect("it is another's");
     assert_eq!((applier.processed(), errand.commands.len()), (0, 1));
-    assert!(applier.handle_ran(Ran { ticket: errand.ticket, errors: Default::default() }).is_err());
+    assert!(applier.handle_ran(Ran { ticket: errand.ticket, ..Ran::default() }).is_err());
     assert_eq!(applier.processed(), good.len() as u64);
 }
 

@@ -82,6 +82,12 @@ pub struct Found {
     pub first: Option<(usize, Place)>,
 }
 
+impl std::fmt::Debug for Found {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Found").field(&self.row.map(|(_, row)| row.name)).field(&self.slot()).finish()
+    }
+}
+
 impl Found {
     /// Returns the slot of the first key.
     #[inline]

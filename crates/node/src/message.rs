@@ -21,7 +21,7 @@ use commands::budget::{self, Budget, NoRoom, SMALL};
 use commands::facts::MoveCheck;
 use commands::later::{Dumping, Restored, Restoring};
 use commands::{Gathered, Session, Steps};
-use engine::{LentCore, Reading, SnapshotFormat};
+use engine::{Found, LentCore, Reading, SnapshotFormat};
 use keyspace::{FreeChain, LentSlot};
 use replication::log::Sealed;
 use resp::{OwnedBatch, Reply};
@@ -228,6 +228,8 @@ pub struct Batch {
     pub commands: OwnedBatch,
     /// The first that has not run.
     pub next: usize,
+    /// The look-up of the first command, from its departure until it is planned.
+    pub found: Option<Found>,
     /// The replies so far.
     pub reply: Reply,
     /// Their part of the buffer budget.

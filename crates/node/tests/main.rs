@@ -16,6 +16,7 @@ mod functions;
 mod held;
 mod hold;
 mod indexes;
+mod late_writes;
 mod layout;
 mod listeners;
 mod loading;

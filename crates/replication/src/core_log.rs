@@ -290,12 +290,14 @@ impl CoreLog {
         self.give_number(number);
         if !self.units.is_empty() {
             let follow = |expected: usize, last: usize| (expected + last * 3 / 2) / 2 + 1;
-            let (units, bytes) = (follow(self.expected.0, self.units.len()), follow(self.expected.1, self.bytes.len()));
+            let (units, bytes) =
+                (follow(self.expected.0, self.units.len()), follow(self.expected.1, self.bytes.len()));
             self.expected = (units.min(EXPECTED_UNITS), bytes.min(EXPECTED_BYTES));
             std::mem::swap(&mut self.units, &mut into.units);
             std::mem::swap(&mut self.bytes, &mut into.bytes);
         }
-        (into.number, into.late, into.completes) = (number, std::mem::take(&mut self.late), std::mem::take(&mut self.owed));
+        (into.number, into.late, into.completes) =
+            (number, std::mem::take(&mut self.late), std::mem::take(&mut self.owed));
     }
 
     /// Returns whether there are changes without a number.

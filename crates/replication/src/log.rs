@@ -43,7 +43,8 @@ impl Sealed {
             (whole.late, whole.completes) = (whole.late + part.late, whole.completes + part.completes);
         }
         // Small numbers are sorted much faster than the units themselves.
-        let mut order: Vec<u64> = units.iter().zip(0..).map(|((unit, _), at)| u64::from(unit.tag) << 32 | at).collect();
+        let mut order: Vec<u64> =
+            units.iter().zip(0..).map(|((unit, _), at)| u64::from(unit.tag) << 32 | at).collect();
         order.sort_unstable();
         for (unit, bytes) in order.into_iter().map(|key| units[key as u32 as usize]) {
             whole.bytes.extend_from_slice(bytes);

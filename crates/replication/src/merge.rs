@@ -20,7 +20,6 @@ use std::collections::BTreeMap;
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 
-
 /// The point that the merge has just passed. The bytes before it have been written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Passed {
@@ -269,12 +268,7 @@ mod tests {
 
     fn sealed(number: u64, units: &[(Unit, Vec<u8>)]) -> Sealed {
         let bytes = units.iter().flat_map(|unit| unit.1.clone()).collect();
-        Sealed {
-            number,
-            units: units.iter().map(|unit| unit.0).collect(),
-            bytes,
-            ..Sealed::default()
-        }
+        Sealed { number, units: units.iter().map(|unit| unit.0).collect(), bytes, ..Sealed::default() }
     }
 
     /// Returns everything that is ready, as text, with the passed points in braces.
@@ -338,7 +332,14 @@ mod tests {
         merge.push(sealed(1, &[cut(1)]));
         drain(&mut merge);
         let parts = [
-            sealed(2, &[commands(0, &["before "]), tagged(2, commands(0, &["b "])), tagged(3, commands(0, &["half "]))]),
+            sealed(
+                2,
+                &[
+                    commands(0, &["before "]),
+                    tagged(2, commands(0, &["b "])),
+                    tagged(3, commands(0, &["half "])),
+                ],
+            ),
             sealed(2, &[tagged(1, commands(0, &["a "])), tagged(3, commands(0, &["other "]))]),
         ];
         merge.push(sealed(3, &[commands(0, &["behind "])]));

@@ -115,6 +115,7 @@ impl Data {
             position: (*id != HistoryId::UNCOUNTED).then_some(Position { id: *id, parent: *parent, offset }),
             is_loading: false,
             is_sick: *is_sick,
+            is_slow: false,
             lacks_indexes: self.lacks_indexes,
             has_replicas: false,
             files: self.files,

@@ -102,6 +102,12 @@ impl Blocked {
         self.is_serving = false;
     }
 
+    /// Returns whether the commands of blocked clients are being tried for keys of this core.
+    #[inline]
+    pub fn has_trials(&self) -> bool {
+        !self.trials.is_empty()
+    }
+
     /// Returns the slot whose clients are being served. Their commands pass its lock.
     pub fn served_slot(&self) -> Option<Slot> {
         self.served_slot

@@ -418,9 +418,10 @@ impl Connection {
     }
 
     /// Takes the client's state from its batch. What the replies show and have popped stays with the replies.
-    pub fn take_session(&mut self, session: Session) {
-        let pops = std::mem::take(&mut self.session.pops);
-        self.session = Session { shown: self.session.shown, pops, ..session };
+    pub fn take_session(&mut self, session: &mut Session) {
+        session.shown = self.session.shown;
+        std::mem::swap(&mut session.pops, &mut self.session.pops);
+        std::mem::swap(session, &mut self.session);
     }
 
     /// Returns what the replies show that are about to be sent. Pushes that stay behind may show the same.

@@ -3,6 +3,10 @@
 //!
 //! A client whose last replies were long gets a long one. Others do not: it would stay with them as long as they do not
 //! read.
+//!
+//! The memory of short commands that have travelled is kept in the same way.
+
+use resp::OwnedBatch;
 
 /// About as many buffers as connections that are answered in one turn.
 const SMALL: usize = 64;
@@ -10,12 +14,16 @@ const SMALL_BYTES: usize = 64 * 1024;
 /// Fewer are kept of the long ones, and none that is longer than this.
 const LARGE: usize = 16;
 const LARGE_BYTES: usize = 512 * 1024;
+/// About as many commands as are on other cores at one time, and the memory of each.
+const BATCHES: usize = 256;
+const BATCH_BYTES: usize = 1024;
 
 /// The buffers of one core.
 #[derive(Default)]
 pub struct SpareBuffers {
     small: Vec<Vec<u8>>,
     large: Vec<Vec<u8>>,
+    batches: Vec<OwnedBatch>,
     /// Whether a buffer has come back since the last tick.
     is_used: bool,
 }
@@ -43,11 +51,25 @@ impl SpareBuffers {
         None
     }
 
+    /// Returns an empty batch.
+    pub fn take_batch(&mut self) -> OwnedBatch {
+        self.batches.pop().unwrap_or_default()
+    }
+
+    /// Keeps the memory of a batch, if it is small.
+    pub fn keep_batch(&mut self, mut batch: OwnedBatch) {
+        if self.batches.len() < BATCHES && batch.memory() <= BATCH_BYTES {
+            batch.clear_for_reuse();
+            self.batches.push(batch);
+        }
+    }
+
     /// Frees all buffers if nothing was sent since the last tick.
     pub fn handle_tick(&mut self) {
         if !std::mem::take(&mut self.is_used) {
             self.small.clear();
             self.large.clear();
+            self.batches.clear();
         }
     }
 }

@@ -43,7 +43,7 @@ impl Core {
         if access::has_lost_rights(&mut batch.session, self.engine.config()) && !connection.stage.is_gone() {
             self.end_connection(&mut connection);
         }
-        connection.take_session(batch.session.clone());
+        connection.take_session(&mut batch.session.clone());
         self.note_replies(&mut connection);
         let missed = std::mem::take(&mut connection.missed);
         self.put_back(connection);
@@ -130,7 +130,14 @@ impl Core {
 
     /// Serves clients that wait for keys that were touched, in order. To be called when a command has ended and
     /// before any other of this core is looked at.
+    #[inline]
     pub(crate) fn wake_waiters(&mut self) {
+        if self.engine.keyspace.has_touched() || self.waiters.has_ready() || self.blocked.has_trials() {
+            self.serve_waiters();
+        }
+    }
+
+    fn serve_waiters(&mut self) {
         if !self.blocked.begin_serving() {
             return;
         }

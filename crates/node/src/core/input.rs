@@ -15,6 +15,7 @@ use crate::clients::connection::{BigValue, Connection, Share, Whereabouts};
 use crate::clients::ending::free_buffer;
 use crate::clients::presence::Delay;
 use crate::clients::scratch::Scratch;
+use crate::core::plan::Detour;
 use crate::flow::Cause;
 use crate::ids::ConnId;
 use crate::loans::mixed::Mixed;
@@ -318,6 +319,9 @@ impl Core {
             let how = How { goes_with_next, may_wait_for_room: true, ..How::default() };
             match self.carry_out(plan, (&mut connection.session, &mut connection.out), args, found, how) {
                 Ok(Outcome::Answered) => self.push_behind_reply(connection),
+                Err(Detour::Travel(core)) if i + 1 == scratch.found.len() => {
+                    return self.hop(connection, args, *found, core);
+                }
                 result => {
                     let mut rest = self.depart(connection, batch.to_owned(bytes, i));
                     rest.mixed = Mixed::find(

@@ -154,9 +154,9 @@ impl Core {
 
     /// Plans the next command of a batch, and carries the plan out.
     pub(crate) fn step(&mut self, batch: &mut Batch, holding: Holding<'_>) -> Step {
-        let Batch { origin, commands, session, next, reach, .. } = &mut *batch;
+        let Batch { origin, commands, session, next, found, reach, .. } = &mut *batch;
         let args = commands.args(*next);
-        let found = self.engine.find(args);
+        let found = found.take().filter(|_| *next == 0).unwrap_or_else(|| self.engine.find(args));
         let plan = match holding {
             Holding::Nothing => self.plan(session, args, &found, self.is_calm()),
             Holding::Slots(_) => plan_with(&self.planner(true), session, args, &found),

@@ -32,7 +32,8 @@ use crate::table;
 use crate::waits::Wait;
 use commands::table::Trait;
 use commands::{CommandError, Run, RunsAt, Session};
-use resp::{OwnedBatch, Reply};
+use engine::Found;
+use resp::{Args, OwnedBatch, Reply};
 
 impl Core {
     /// Makes a batch of the rest of a connection's commands. It may go once the connection is back in its place.
@@ -48,6 +49,7 @@ impl Core {
             session: Session { transaction, shown: Default::default(), pops, ..connection.session.clone() },
             commands,
             next: 0,
+            found: None,
             reply: Reply::new(connection.session.protocol),
             flow: BatchFlow { reserved: connection.session.reply_room, ..BatchFlow::default() },
             highest: connection.highest,
@@ -62,6 +64,19 @@ impl Core {
             delay: connection.delay,
             waiting: Default::default(),
         })
+    }
+
+    /// Sends the last command that a connection has sent to the core of its keys. Most requests without pipelines go this way.
+    pub(crate) fn hop(&mut self, connection: &mut Connection, args: Args<'_>, found: Found, core: u8) {
+        let mut commands = self.spare.take_batch();
+        commands.push(args);
+        let mut batch = self.depart(connection, commands);
+        batch.found = Some(found);
+        // A client that blocks would keep the buffer.
+        if found.row.is_some_and(|(_, row)| row.ends_at_once()) {
+            batch.reply.reuse(self.spare.take(0));
+        }
+        self.outbox.send(core, Message::Batch(batch));
     }
 
     /// Runs a batch's next commands, as far as this core can, and sends it on.
@@ -183,7 +198,9 @@ impl Core {
         connection.take_replies(&mut batch);
         connection.highest = batch.highest;
         let has_lost_rights = access::has_lost_rights(&mut batch.session, self.engine.config());
-        connection.take_session(Session { has_awaited_eviction: false, ..batch.session });
+        connection.take_session(&mut batch.session);
+        connection.session.has_awaited_eviction = false;
+        self.spare.keep_batch(std::mem::take(&mut batch.commands));
         if has_lost_rights {
             // The client gets its replies, unless these may contain messages that its user must not read.
             connection.session.close = true;

@@ -116,7 +116,10 @@ impl Entry {
     fn count_part(&mut self, number: u64, log: &mut CoreLog) {
         self.missing_parts -= 1;
         if self.missing_parts == 0 {
-            let parts = self.used_shares().filter(|(_, share)| share.seals).filter_map(|(_, share)| share.part.as_ref());
+            let parts = self
+                .used_shares()
+                .filter(|(_, share)| share.seals)
+                .filter_map(|(_, share)| share.part.as_ref());
             log.seal_joined(number, parts.chain(&self.parts_ahead));
             self.parts_ahead.clear();
         }
@@ -342,6 +345,11 @@ impl Core {
         scratch: &Scratch,
         from: usize,
     ) -> Option<usize> {
+        if let [Found { row: Some((_, row)), .. }] = scratch.found[from..]
+            && row.has_always_one_key()
+        {
+            return Some(from + 1);
+        }
         let (homes, until) = self.homes_of(connection, bytes, scratch, from);
         if homes.count_ones() < 2 || homes & self.entries.crowded != 0 || self.entries.is_held {
             return Some(until + 1);
@@ -548,7 +556,8 @@ impl Core {
         let stamp = Arc::new(Stamp::default());
         for core in slot::ones(entry.cores) {
             let share = entry.shares[usize::from(core)].take().expect("it is in use");
-            (entry.out, entry.missing_parts) = (entry.out + 1, entry.missing_parts + usize::from(share.seals));
+            (entry.out, entry.missing_parts) =
+                (entry.out + 1, entry.missing_parts + usize::from(share.seals));
             self.give_share(core, Share { stamp: Arc::clone(&stamp), task: Task::Commands(share) });
         }
         self.entries.entries[number as usize] = entry;

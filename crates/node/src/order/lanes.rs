@@ -134,9 +134,8 @@ impl Core {
             (core, Task::Lanes(Box::new(LanesOfCore { owner, ticket, lanes })))
         });
         if canary::is_planted(canary::Bug::LanesRunApart) {
-            return shares.for_each(|(core, task)| {
-                self.make_entry([(core, task), (owner, Task::Seal)].into_iter())
-            });
+            return shares
+                .for_each(|(core, task)| self.make_entry([(core, task), (owner, Task::Seal)].into_iter()));
         }
         self.make_entry(shares.chain([(owner, Task::Seal)]));
     }

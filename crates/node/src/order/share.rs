@@ -115,7 +115,11 @@ impl Commands {
     pub fn memory(&self) -> usize {
         let (pieces, ends) = (self.pieces.capacity(), self.ends.capacity());
         let log = self.part.as_ref().map_or(0, Sealed::memory);
-        self.batch.memory() + self.reply.capacity() + log + pieces * size_of::<Piece>() + ends * size_of::<Mark>()
+        self.batch.memory()
+            + self.reply.capacity()
+            + log
+            + pieces * size_of::<Piece>()
+            + ends * size_of::<Mark>()
     }
 
     /// Returns an upper bound for the bytes of its commands, and for those of their replies.

@@ -50,7 +50,7 @@ pub(crate) fn stop(connection: &mut Connection, mut batch: Box<Batch>) {
     connection.take_replies(&mut batch);
     // What is queued may be long, and is not copied.
     let transaction = batch.session.transaction.take();
-    connection.take_session(batch.session.clone());
+    connection.take_session(&mut batch.session.clone());
     batch.session.transaction = transaction;
     connection.out.set_protocol(connection.session.protocol);
     connection.whereabouts = Whereabouts::Stopped(batch);

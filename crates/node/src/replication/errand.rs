@@ -127,6 +127,7 @@ impl Errand {
             session,
             commands,
             next: 0,
+            found: None,
             reply,
             flow: Default::default(),
             highest: 0,

@@ -71,7 +71,7 @@ impl Core {
             }
         };
         if let Some(connection) = self.connections.get_mut(&batch.conn) {
-            connection.take_session(batch.session.clone());
+            connection.take_session(&mut batch.session.clone());
         }
         found.row.into_iter().for_each(|(_, row)| self.engine.note_begun(&mut batch.session, row));
         if let Some(query) = query {

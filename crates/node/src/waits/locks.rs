@@ -156,6 +156,7 @@ impl Locks {
     }
 
     /// Whether nothing is locked and nobody waits.
+    #[inline]
     pub fn idle(&self) -> bool {
         self.held.is_empty()
             && self.released.is_empty()
@@ -316,8 +317,13 @@ impl Locks {
 
     /// The next one whose turn has come after a release. To be called until it has none, before any
     /// other command of this core is looked at.
+    #[inline]
     pub fn next_ready(&mut self, admits: Admits) -> Option<Ready> {
         self.entering = None;
+        if self.idle() { None } else { self.find_ready(admits) }
+    }
+
+    fn find_ready(&mut self, admits: Admits) -> Option<Ready> {
         if self.has_core(Holder::Script) {
             return self.next_batch().map(Ready::Waiter);
         }

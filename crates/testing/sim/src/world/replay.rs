@@ -62,7 +62,8 @@ impl World {
     pub(super) fn replay_from_cut(&self) -> Result<Option<State>, String> {
         let Some(cut) = cut::number_of_cut(&self.log) else { return Ok(None) };
         let keys = self.snapshot.keys()?;
-        let at_cut = replay(&State::default(), self.log.range(..=cut).flat_map(|(_, it)| cut::units_before(it)));
+        let at_cut =
+            replay(&State::default(), self.log.range(..=cut).flat_map(|(_, it)| cut::units_before(it)));
         if keys != at_cut {
             return Err(format!(
                 "the snapshot is not the data of its cut: it has {keys:?}, and the cut {at_cut:?}"

@@ -219,7 +219,8 @@ impl Pairs {
         let second_us = run.site.now_us();
         pair.second.make(run, REBOOT_US)?;
         let serves = await_service(run, self.shape)?;
-        let has_all_writes = each_shard_has(run, |host| has_all_writes(run, host) && run.site.has_record(host));
+        let has_all_writes =
+            each_shard_has(run, |host| has_all_writes(run, host) && run.site.has_record(host));
         let has_lost_members = repair(run)?;
         lost(run).try_for_each(|write| run.operator.check_loss(write))?;
         if !has_lost_members {
