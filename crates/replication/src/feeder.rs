@@ -14,6 +14,7 @@
 
 use crate::history::History;
 use crate::sync::CopyFacts;
+use crate::throttle::Lag;
 use resp::{Args, Batch, Limits, Partial, ProtocolError, State, parse, parse_integer};
 use std::sync::Arc;
 
@@ -102,6 +103,13 @@ pub struct OutputLimit {
     pub soft: u64,
     /// The time for `soft`, in milliseconds.
     pub soft_ms: u64,
+}
+
+impl OutputLimit {
+    /// Returns the lower one of the two limits in bytes, if there is any.
+    pub fn lowest(self, history: &History) -> Option<u64> {
+        [self.soft, self.hard].into_iter().filter_map(|limit| in_force(limit, history)).min()
+    }
 }
 
 /// Why a replica is no longer served. Displayed, it is a text for the log.
@@ -278,6 +286,12 @@ impl Feeder {
     /// Returns how many bytes of the stream wait for the replica.
     pub fn pending(&self, history: &History) -> u64 {
         self.needs().map_or(0, |next| (history.offset() + 1).saturating_sub(next))
+    }
+
+    /// Returns how far the replica is, unless it still receives or loads a snapshot.
+    pub fn lag(&self, history: &History) -> Option<Lag> {
+        let gets_stream = self.stage == ReplicaStage::Online && !self.awaits_ack;
+        gets_stream.then(|| Lag { sent: self.next - 1, pending: self.pending(history) })
     }
 
     /// Returns whether too many bytes wait for the replica, or many for too long. `queued` bytes wait besides the

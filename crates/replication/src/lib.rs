@@ -22,6 +22,7 @@ mod merge;
 mod offered;
 mod stream;
 pub mod sync;
+mod throttle;
 mod waits;
 
 pub use backlog::Backlog;
@@ -34,4 +35,5 @@ pub use link::{Event, Greeting, Link, LinkError, Product, acknowledgement};
 pub use merge::{Awaited, Merge, Passed};
 pub use offered::Offered;
 pub use stream::{Appended, Hold, Position, Stream};
+pub use throttle::{Allowance, Intake, Lag, Throttle};
 pub use waits::{Acknowledged, Offsets, Wait, Waits};
