@@ -286,6 +286,7 @@ table! {
 
     // Valkey only.
     DualChannelReplicationEnabled => yes_no("dual-channel-replication-enabled", false),
+    ReplThrottlingEnabled => yes_no("repl-throttling-enabled", false).used(),
     ExtendedRedisCompatibility => yes_no("extended-redis-compatibility", false),
     EnableDebugAssert => yes_no("enable-debug-assert", false).immutable().hidden(),
     ClusterSlotStatsEnabled => flags("cluster-slot-stats-enabled", SLOT_STATS, "no").used(),

@@ -117,6 +117,11 @@ impl Engine {
         replace(&mut self.gates.turn_is_full, is_full)
     }
 
+    /// Sets whether writes wait for a slow replica.
+    pub fn set_throttled(&mut self, is_throttled: bool) {
+        self.gates.is_throttled = is_throttled;
+    }
+
     /// Sets whether commands that need memory are refused.
     #[inline]
     pub fn set_out_of_memory(&mut self, is_out: bool) {

@@ -38,6 +38,7 @@ mod shown;
 mod slot_sets;
 mod steps;
 mod stops;
+mod throttle;
 mod tours;
 mod trials;
 mod undo;

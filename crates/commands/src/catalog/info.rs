@@ -180,6 +180,7 @@ fn sections(cx: &Exec<'_>, wanted: &Wanted, gathered: &Gathered) -> Report {
         ("persistence", &persistence),
         ("stats", &stats),
         ("replication", &replication),
+        ("throttling", &throttling),
         ("cpu", &cpu),
         ("cores", &cores),
         ("waits", &waits),
@@ -716,6 +717,12 @@ fn waits(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
     for (reason, name) in WaitReason::ALL {
         report.row("wait_", name, [("usec", Value::from(totals.waits.of(reason)))]);
     }
+}
+
+fn throttling(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
+    report.section("Throttling");
+    report.field("repl_throttle_activation_events", cx.facts.node.hub_counters.throttlings.get());
+    report.field("repl_throttle_bytes_per_second", cx.facts.replication.throttle_rate);
 }
 
 /// Writes how many series have a compaction rule into another slot, and whether any client can use such rules.

@@ -127,6 +127,8 @@ pub struct Session {
     pub watched: Option<Box<Watched>>,
     /// Whether the other cores have had a turn to evict keys since the client's last command.
     pub has_awaited_eviction: bool,
+    /// Whether the commands of this batch have had their wait for a slow replica.
+    pub has_passed_throttle: bool,
     /// Whether a transaction runs. Its commands wait for nothing: they are answered as if their time were over.
     pub in_exec: bool,
     /// Whether a script calls the commands.
@@ -278,6 +280,7 @@ impl Session {
             transaction: None,
             watched: None,
             has_awaited_eviction: false,
+            has_passed_throttle: false,
             awaited_libraries: 0,
             awaited_definitions: 0,
             in_exec: false,

@@ -27,6 +27,8 @@ pub struct HubCounters {
     pub unknown_outcomes: Counter,
     /// Replicas that `client-output-buffer-limit` has closed.
     pub closed_replicas: Counter,
+    /// How many times a replica has begun to slow writes down.
+    pub throttlings: Counter,
     /// How many times the node has begun to connect to a primary.
     pub sync_attempts: Counter,
     /// For how long links to a primary were down before they came back, in milliseconds.
@@ -52,6 +54,7 @@ impl HubCounters {
             &self.promotions,
             &self.unknown_outcomes,
             &self.closed_replicas,
+            &self.throttlings,
             &self.sync_attempts,
             &self.link_down_ms,
             &self.imported,

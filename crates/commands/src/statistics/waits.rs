@@ -14,6 +14,8 @@ pub enum WaitReason {
     Lease,
     /// The AOF, a replica's link or another core has not taken the changes so far.
     LogBacklog,
+    /// With `repl-throttling-enabled`, a replica is behind.
+    SlowReplica,
     /// With `appendfsync always`, a new AOF lacks some changes.
     AofStart,
     /// The core has changed enough for one turn.
@@ -48,11 +50,12 @@ pub enum WaitReason {
 
 impl WaitReason {
     /// All reasons, with their names in INFO.
-    pub const ALL: [(WaitReason, &'static str); 19] = [
+    pub const ALL: [(WaitReason, &'static str); 20] = [
         (WaitReason::ClientPause, "client_pause"),
         (WaitReason::Failover, "failover"),
         (WaitReason::Lease, "lease"),
         (WaitReason::LogBacklog, "log_backlog"),
+        (WaitReason::SlowReplica, "slow_replica"),
         (WaitReason::AofStart, "aof_start"),
         (WaitReason::FullTurn, "full_turn"),
         (WaitReason::Migration, "migration"),

@@ -193,6 +193,8 @@ pub struct Gates {
     /// New writes of clients wait for the next turn, because this one has changed enough. That can be so in every turn, so eviction,
     /// expiry and commands that have been admitted go on. That includes those with locks, which may always come late in a turn.
     pub turn_is_full: bool,
+    /// Writes of clients wait for their turn, because a replica is behind. Eviction and expiry go on.
+    pub is_throttled: bool,
     /// Writes to some slots wait: these are about to move.
     pub slots_held: bool,
     /// Sync commit.
@@ -225,6 +227,7 @@ impl Gates {
         stuck_somewhere: false,
         held_writes: HeldWrites::NONE,
         turn_is_full: false,
+        is_throttled: false,
         slots_held: false,
         sync: SyncGate::Open,
         indexes: IndexGate::Open,

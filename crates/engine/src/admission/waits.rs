@@ -5,6 +5,7 @@
 //! | `ClientPause` | writes, or all commands | wait | wait | stop |
 //! | `Failover`, `Lease`, `LogBacklog`, `AofStart` | writes | wait | wait | stop |
 //! | `FullTurn` | writes | go on | wait | go on |
+//! | `SlowReplica` | writes, once for each batch | wait | wait | go on |
 //! | `Migration` | writes to the held slots | wait | wait | go on in other slots |
 //! | `ClusterBus` | publishers; scripts if the bus is far behind | wait | wait | go on |
 //! | `Indexes` | writes of documents, or all that need memory | wait | wait | go on |
@@ -57,6 +58,7 @@ impl Gates {
     pub fn wait_for_node(&self) -> bool {
         self.held_writes != HeldWrites::NONE
             || self.turn_is_full
+            || self.is_throttled
             || self.slots_held
             || self.sync.lets_wait()
             || self.bus != BusLoad::KeepsUp
@@ -69,6 +71,7 @@ impl Gates {
         let conditions = [
             self.pause.until_ms != 0,
             self.turn_is_full,
+            self.is_throttled,
             self.slots_held,
             self.bus >= BusLoad::Behind,
             self.bus == BusLoad::FarBehind,
@@ -121,6 +124,7 @@ impl Engine {
             _ if gates.overdrawn != Overdrawn::No && self.waits_for_room(session, request) => {
                 WaitReason::Buffers
             }
+            _ if gates.is_throttled && !session.has_passed_throttle && may_write() => WaitReason::SlowReplica,
             _ => return Ok(()),
         }))
     }

@@ -419,7 +419,7 @@ impl Connection {
 
     /// Takes the client's state from its batch. What the replies show and have popped stays with the replies.
     pub fn take_session(&mut self, session: &mut Session) {
-        session.shown = self.session.shown;
+        (session.shown, session.has_passed_throttle) = (self.session.shown, false);
         std::mem::swap(&mut session.pops, &mut self.session.pops);
         std::mem::swap(session, &mut self.session);
     }

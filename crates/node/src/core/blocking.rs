@@ -248,6 +248,8 @@ impl Core {
         if let Some(wait) = &mut batch.wait {
             wait.is_parked = false;
         }
+        // The write that it has waited for has passed. At the gate, it could lose its element to a later pop.
+        batch.session.has_passed_throttle = true;
         let step = self.step(&mut batch, Holding::Nothing);
         match step {
             Step::Unanswered => self.go_home(batch),

@@ -355,6 +355,9 @@ impl Core {
         }
         self.look_at_memory();
         self.look_at_log();
+        if self.roles.throttle.is_in_use() {
+            self.look_at_throttle();
+        }
         if self.memory.look_at_indexes(&mut self.engine) {
             self.run_ready();
         }
@@ -445,6 +448,7 @@ impl Core {
         [
             // A core that applies a change wakes no other.
             self.parked.has(Queue::Report).then_some(now_ms + 1),
+            self.roles.throttle.shut_until_ms().filter(|_| self.parked.has(Queue::Gate)),
             self.next_move_ms().map(|ms| now_ms + ms),
             self.blocked.first_deadline(),
             self.flow.next_look_ms(&self.engine),

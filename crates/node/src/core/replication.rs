@@ -8,8 +8,10 @@ use crate::replication::errand::Errand;
 use crate::replication::{log_backlog, roles, short_errand};
 use crate::waits::{Event, Queue};
 use commands::facts::ReplicationFacts;
+use commands::statistics::WaitReason;
 use commands::{CommandError, Now};
 use engine::BusLoad;
+use replication::Allowance;
 use std::sync::Arc;
 
 impl Core {
@@ -21,6 +23,12 @@ impl Core {
     /// Tells whether the log of all cores waits for one of them, and is long. Looked at when the next turn begins.
     pub fn set_log_behind(&mut self, is_behind: bool) {
         self.roles.log_backlog.is_behind = is_behind;
+    }
+
+    /// Tells how fast clients may write while a replica is behind. Looked at when the next turn begins.
+    #[inline]
+    pub fn set_allowance(&mut self, allowance: Allowance) {
+        self.roles.throttle.allowance = allowance;
     }
 
     /// Tells whether the cluster bus keeps up with what clients publish.
@@ -149,18 +157,35 @@ impl Core {
         if !self.engine.set_turn_full(false) && !has_changed {
             return;
         }
-        let has_left = |batch: &Batch| {
-            let connection = self.connections.get(&batch.conn).filter(|_| batch.origin == self.id);
-            connection.is_some_and(|connection| connection.stage.has_left())
-        };
-        // Otherwise a SET would wait until the log has taken all large writes before it, which may be gigabytes.
-        self.parked.bring_short_forward(Queue::Gate, log_backlog::bytes_that_pass(&self.engine), has_left);
+        self.bring_short_writes_forward(log_backlog::bytes_that_pass(&self.engine));
         if has_changed {
             self.set_gates();
         }
         // Writes that have waited go first. Otherwise new ones could fill every turn.
         self.review_gates();
         self.run_what_has_waited();
+    }
+
+    /// At the beginning of a turn: holds writes back for a slow replica, and lets those go on whose turn it is.
+    #[cold]
+    pub(crate) fn look_at_throttle(&mut self) {
+        let (gate, now_ms) = (&mut self.roles.throttle, self.engine.now().unix_ms());
+        let portion = gate.poll_portion(now_ms, || self.parked.waits_for(WaitReason::SlowReplica));
+        self.engine.set_throttled(gate.shut_until_ms().is_some());
+        if let Some(portion) = portion {
+            self.bring_short_writes_forward(portion.bytes / 2);
+            self.departures.append(&mut portion.take(&mut self.parked));
+            self.run_ready();
+        }
+    }
+
+    /// Without this, a SET would wait until the log has taken all large writes before it, which may be gigabytes.
+    fn bring_short_writes_forward(&mut self, bytes: usize) {
+        let has_left = |batch: &Batch| {
+            let connection = self.connections.get(&batch.conn).filter(|_| batch.origin == self.id);
+            connection.is_some_and(|connection| connection.stage.has_left())
+        };
+        self.parked.bring_short_forward(Queue::Gate, bytes, has_left);
     }
 
     /// Stores some keys of a load, if the core holds its own slice alone and no slot is locked. Returns whether there is more to do now.

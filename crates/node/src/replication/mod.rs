@@ -11,4 +11,5 @@ pub(crate) mod own_keys;
 pub(crate) mod promotion;
 pub(crate) mod roles;
 pub(crate) mod short_errand;
+pub(crate) mod throttle;
 pub(crate) mod write_pause;

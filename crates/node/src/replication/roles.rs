@@ -19,6 +19,7 @@ use crate::replication::log_backlog::LogBacklog;
 use crate::replication::lost_slots::AwaitedDrops;
 use crate::replication::own_keys::OwnKeys;
 use crate::replication::promotion::Promotion;
+use crate::replication::throttle::ThrottleGate;
 use crate::replication::write_pause::Holds;
 use commands::Session;
 use commands::facts::{FailoverState, ReplicationFacts};
@@ -67,6 +68,7 @@ pub(crate) struct Roles {
     pub holds: Holds,
     pub awaited_drops: AwaitedDrops,
     pub log_backlog: LogBacklog,
+    pub throttle: ThrottleGate,
     /// Whether the lease of the bus has run out, or has begun again, since the last turn.
     pub has_new_lease: bool,
     /// This node is a replica that takes writes of its clients.

@@ -12,7 +12,7 @@
 //! | [`Wait::Subscribers`], [`Wait::Eviction`] | `Hearing` | [`Event::Heard`] |
 //! | [`Wait::ControlPlane`] | its connection, or `Inquiries` | the control plane answers |
 //! | [`Wait::Data`] | its connection | the home of a key claims it, or its time is over |
-//! | [`Wait::Gate`] | [`Parked`] | a condition of the gates ends ([`Parked::has_gate_opened`]), [`Event::AskGatesAgain`], [`Event::ScriptIsStuck`], or its client has left (`presence.rs`, `half_closed.rs`) |
+//! | [`Wait::Gate`] | [`Parked`] | a condition of the gates ends ([`Parked::has_gate_opened`]), [`Event::AskGatesAgain`], [`Event::ScriptIsStuck`], it is in a portion (`throttle.rs`), or its client has left (`presence.rs`, `half_closed.rs`) |
 //! | [`Queue::Room`] | [`Parked`] | [`Event::RoomInOrder`] |
 //! | [`Queue::Report`] | [`Parked`] | [`Event::ReportsHold`] |
 //! | [`Queue::Tick`] | [`Parked`] | [`Event::Tick`], at random |
@@ -174,7 +174,7 @@ impl Parked {
 
     /// Returns why this core of a primary takes no writes: the code of the error, or the name of the wait.
     pub fn write_obstacle(&self, engine: &Engine) -> Option<String> {
-        use WaitReason::{Eviction, FullTurn, Indexes, LogBacklog};
+        use WaitReason::{Eviction, FullTurn, Indexes, LogBacklog, SlowReplica};
         let facts = engine.facts();
         if !facts.role().is_primary() || facts.routing.as_ref().is_some_and(|map| map.mine.is_empty()) {
             return None;
@@ -182,7 +182,7 @@ impl Parked {
         let reason = match engine.admit_any_write() {
             Err(Shut::Refused(error)) => return Some(error.code()),
             // Under load these gates open and shut all the time, and others hold only some writes. So the queue decides.
-            Ok(()) | Err(Shut::Waits(FullTurn | LogBacklog | Indexes | Eviction)) => {
+            Ok(()) | Err(Shut::Waits(FullTurn | LogBacklog | SlowReplica | Indexes | Eviction)) => {
                 let is_stuck = u64::from(self.gate_ticks) * crate::TICK_MS >= WaitReason::STUCK_MS;
                 self.queues[Queue::Gate as usize].front().filter(|_| is_stuck)?.waiting.reason()?
             }

@@ -187,6 +187,7 @@ impl App {
             self.state.held_replies.count(),
             self.state.unconfirmed.count_replies(),
         );
+        self.core.set_allowance(self.lines.allowance());
         self.core.begin_turn(now);
         let is_behind = self.lines.is_log_behind() || self.is_control_behind();
         self.core.set_log_behind(is_behind);

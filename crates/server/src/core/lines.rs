@@ -3,8 +3,8 @@
 
 use super::memory_ledger::MemoryLedger;
 use node::BusLoad;
-use replication::Commit;
 use replication::sync::Confirmed;
+use replication::{Allowance, Commit};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::task::{Poll, Waker};
@@ -39,6 +39,14 @@ struct SyncLine {
     /// The last round trip that was asked for, and whether a message is on its way that makes the hub look at that.
     asked: AtomicU64,
     is_told: AtomicBool,
+}
+
+/// The fields of [`Allowance`]. They change often while a replica is behind, so they have a cache line of their own.
+#[derive(Default)]
+#[repr(align(128))]
+struct AllowanceLine {
+    rate: AtomicU64,
+    used_until_ms: AtomicU64,
 }
 
 /// The cores whose replies wait, one bit each. So the thread that ends their wait reads no line of another core.
@@ -77,6 +85,7 @@ pub struct Lines {
     memory: MemoryLedger,
     sums: Sums,
     is_log_behind: AtomicBool,
+    allowance: AllowanceLine,
     bus_load: AtomicU8,
     is_snapshot_urgent: AtomicBool,
     /// The commit point (rule R9): the fields of [`Commit`].
@@ -104,6 +113,7 @@ impl Lines {
             memory: MemoryLedger::default(),
             sums: Sums::default(),
             is_log_behind: false.into(),
+            allowance: AllowanceLine::default(),
             bus_load: (BusLoad::KeepsUp as u8).into(),
             is_snapshot_urgent: false.into(),
             committed: 0.into(),
@@ -280,6 +290,21 @@ impl Lines {
     /// Returns whether too much of the log waits for a busy core. Then writes have to wait.
     pub fn is_log_behind(&self) -> bool {
         self.is_log_behind.load(Ordering::Relaxed)
+    }
+
+    /// Sets how fast clients may write. Only the hub calls this.
+    pub fn set_allowance(&self, allowance: Allowance) {
+        if self.allowance() != allowance {
+            self.allowance.rate.store(allowance.rate, Ordering::Relaxed);
+            self.allowance.used_until_ms.store(allowance.used_until_ms, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns how fast clients may write. One field may be a moment older than the other.
+    #[inline]
+    pub fn allowance(&self) -> Allowance {
+        let AllowanceLine { rate, used_until_ms } = &self.allowance;
+        Allowance { rate: rate.load(Ordering::Relaxed), used_until_ms: used_until_ms.load(Ordering::Relaxed) }
     }
 
     /// Sets the load of the bus, and returns the one before. Only the bus calls this.

@@ -38,9 +38,9 @@ fn sections_are_those_asked_for_in_their_own_order() {
     assert_eq!(titles(&node.run("INFO keyspace CPU Clients clients")), ["Clients", "CPU", "Keyspace"]);
     assert_eq!(titles(&node.run("INFO commandstats")), ["Commandstats"]);
     assert_eq!(titles(&node.run("INFO default commandstats")).len(), all.len() + 1);
-    // `all` adds TLS, Cores, Waits, Stops, Sharding, Commandstats and Latencystats.
-    assert_eq!(titles(&node.run("INFO all")).len(), all.len() + 7);
-    assert_eq!(titles(&node.run("INFO everything nosuch")).len(), all.len() + 7);
+    // `all` adds TLS, Throttling, Cores, Waits, Stops, Sharding, Commandstats and Latencystats.
+    assert_eq!(titles(&node.run("INFO all")).len(), all.len() + 8);
+    assert_eq!(titles(&node.run("INFO everything nosuch")).len(), all.len() + 8);
     assert_eq!(node.run("INFO nosuch"), "\"\"");
     assert_eq!(node.run("INFO cluster"), "\"# Cluster\\r\\ncluster_enabled:0\\r\\n\"");
     assert_eq!(

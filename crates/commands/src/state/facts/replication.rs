@@ -53,6 +53,8 @@ pub struct ReplicationFacts {
     pub queued: u64,
     /// How much the links to the primary and to replicas carry.
     pub traffic: Traffic,
+    /// To how many bytes a second a replica slows writes down; 0 if none does.
+    pub throttle_rate: u64,
     /// The node's snapshots and its journal.
     pub persistence: PersistenceFacts,
     /// The state of sync commit.

@@ -23,7 +23,7 @@ use config::Id;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use node::FromControl;
 use node::SNAPSHOT_AHEAD;
-use replication::{Feeder, FullSyncNeeded, Hold, OutputLimit, PING, ReplicaFacts, ReplicaStage};
+use replication::{Feeder, FullSyncNeeded, Hold, Intake, OutputLimit, PING, ReplicaFacts, ReplicaStage};
 use resp::{Args, write_command};
 use runtime::control::Task;
 use std::collections::VecDeque;
@@ -47,6 +47,7 @@ pub struct Attach {
 /// A replica of this node.
 pub struct Replica {
     pub feeder: Feeder,
+    pub intake: Intake,
     peer: SocketAddr,
     /// The connection as CLIENT LIST shows it.
     pub client: LinkClient,
@@ -169,6 +170,7 @@ impl Replication {
     /// Has the replicas get what the stream has got.
     pub fn send_stream(&self) {
         self.trim();
+        self.review_throttle();
         self.wake_writers();
     }
 
@@ -268,6 +270,7 @@ impl Replication {
         let filter = feeder.facts().is_foreign_server().then(Filter::default);
         let mut replica = Replica {
             feeder,
+            intake: Intake::default(),
             peer: stream.peer_addr(),
             client,
             queue: VecDeque::new(),
@@ -504,16 +507,18 @@ impl Replication {
         }
     }
 
+    /// Returns `client-output-buffer-limit replica`.
+    pub(super) fn output_limit(&self) -> OutputLimit {
+        let limit = self.env.config().client_output_buffer_limit().replica;
+        let soft_ms = u64::from(limit.soft_seconds) * 1000;
+        OutputLimit { hard: limit.hard_bytes, soft: limit.soft_bytes, soft_ms }
+    }
+
     /// Returns the replicas that are silent or too slow, with the reason. Keeps waiting ones alive, once a `second`.
     fn check_replicas(&self, second: bool, now_ms: u64) -> Vec<(u64, &'static str)> {
         let config = self.env.config();
         let timeout_ms = config.number(Id::ReplTimeout) as u64 * 1000;
-        let limit = config.client_output_buffer_limit().replica;
-        let limit = OutputLimit {
-            hard: limit.hard_bytes,
-            soft: limit.soft_bytes,
-            soft_ms: u64::from(limit.soft_seconds) * 1000,
-        };
+        let limit = self.output_limit();
         let ahead = u64::from(self.env.outbox.cores()) * SNAPSHOT_AHEAD as u64;
         let (confirmed, patience_ms) =
             (self.confirmed_round(), config.cluster_node_timeout().saturating_mul(2));

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!     Log --> a writer for each replica <-- Snapshots                     (feed.rs, full_sync.rs, foreign.rs; WAIT: waits.rs)
+//!     how far the replicas are --> how fast clients may write             (throttle.rs)
 //!     cores <--errands-- Applier <-- reader <-- the primary               (follow.rs, replace.rs, halt.rs, primary.rs)
 //!     REPLICAOF, FAILOVER, the cluster --> operations, one at a time      (roles.rs, failover.rs, cluster.rs)
 //!     the cluster's orders --> terms, and what the copies hold            (sync_commit/)
@@ -28,6 +29,7 @@ mod replace;
 mod roles;
 mod standing;
 mod sync_commit;
+mod throttle;
 mod timers;
 mod waits;
 
@@ -53,7 +55,7 @@ use super::storage::{Loading, Storage};
 use crate::messages::ToHub;
 use apply::foreign::Stops;
 use commands::facts::{FailoverState, LinkClient, LinkState, PrimaryFacts, ReplicaRow, ReplicationFacts};
-use replication::{ReplicaStage, Waits};
+use replication::{ReplicaStage, Throttle, Waits};
 use runtime::mailbox::Sender;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
@@ -98,6 +100,7 @@ struct Downstream {
     /// The offset of the stream after the last request for acknowledgements.
     asked_at: u64,
     timers: Timers,
+    throttle: Throttle,
 }
 
 /// What concerns the primary of this node.
@@ -211,6 +214,7 @@ impl Replication {
             has_atomic_moves: self.log.imports().are_used,
             queued: down.replicas.values().map(Replica::queued).sum(),
             traffic: down.timers.traffic,
+            throttle_rate: down.throttle.allowance().rate,
             persistence: self.storage.facts(),
             sync: self.sync_facts(),
         }

@@ -10,6 +10,7 @@ pub struct Timers {
     /// When the replicas got their last ping, or the first of them came.
     pub pinged_ms: u64,
     second_ms: u64,
+    throttle_notice_ms: u64,
     /// What the links to the primary and to replicas carry in a second, and what they had carried in all a second ago.
     pub traffic: Traffic,
     carried: Traffic,
@@ -36,6 +37,11 @@ impl Timers {
     /// Returns whether the replicas have to get a ping.
     pub fn poll_ping(&mut self, period_ms: u64, now_ms: u64) -> bool {
         poll_period(&mut self.pinged_ms, period_ms, now_ms)
+    }
+
+    /// Returns whether the log may tell that writes are slowed down. That can begin several times a second.
+    pub fn poll_throttle_notice(&mut self, now_ms: u64) -> bool {
+        poll_period(&mut self.throttle_notice_ms, 60_000, now_ms)
     }
 }
 
