@@ -48,6 +48,7 @@ mod search_in_cluster;
 mod secrets;
 mod settings;
 mod shared_settings;
+mod slow_replica;
 mod spreading;
 mod sync;
 mod users;
@@ -248,6 +249,11 @@ pub fn run_light_load(seed: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::new(seed, false);
     fleet.settings.appendfsync = None;
     fleet.run_scenario(Fleet::serve_light_load)
+}
+
+/// Writes faster than a replica takes the stream, and checks that `repl-throttling-enabled` keeps it until it freezes.
+pub fn run_slow_replica(seed: u64) -> Result<Summary, Failure> {
+    Fleet::new(seed, false).run_scenario(Fleet::outrun_replica)
 }
 
 /// Fills a standalone node that has an adaptive policy of eviction, and checks what stays.

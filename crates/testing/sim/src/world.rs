@@ -37,7 +37,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-pub use crossing::{CROSSINGS, Crossing, Way, run_crossing};
+pub use crossing::{CROSSINGS, Crossing, Way, run_crossing, run_throttled_crossing};
 pub use linked_keys::run_linked_keys;
 pub use long_hold::run_with_long_hold;
 pub use parking::PARKING;

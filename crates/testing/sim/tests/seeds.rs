@@ -123,6 +123,15 @@ fn each_reason_to_wait_meets_each_way_across_cores() {
 }
 
 #[test]
+fn the_wait_for_a_slow_replica_meets_each_way_across_cores() {
+    let runs = run_all(0..450, sim::world::run_throttled_crossing);
+    for way in [Way::Travel, Way::Order, Way::Loan, Way::Tour, Way::AllKeys] {
+        assert!(runs.iter().any(|run| run.has_met && run.way == way), "{way:?}");
+    }
+    run_all((0..150).map(|seed| seed | sim::world::PARKING), sim::world::run_throttled_crossing);
+}
+
+#[test]
 fn clients_that_give_up_in_a_long_hold_make_way() {
     run_all(0..600, sim::run_with_long_hold);
 }
@@ -148,6 +157,12 @@ fn a_full_cache_keeps_the_keys_in_use() {
 #[test]
 fn a_full_cache_evicts_from_a_locked_slot() {
     run_all(0..12, fleet::run_locked_cache);
+}
+
+#[test]
+fn writes_slow_down_for_a_slow_replica_and_not_for_a_frozen_one() {
+    let runs = run_all(0..8, fleet::run_slow_replica);
+    assert!(runs.iter().any(|run| run.starts_with_cores == 2), "{runs:#?}");
 }
 
 #[test]

@@ -75,7 +75,7 @@ impl Fleet {
     }
 
     /// Opens a connection, and waits until a core has it, so that the next one may go to another core.
-    fn open_at_any_core(&mut self) -> Result<Connection, String> {
+    pub(super) fn open_at_any_core(&mut self) -> Result<Connection, String> {
         let mut connection = Connection::open(&self.world, None, self.hosts[0].address())
             .ok_or("the node takes no connection")?;
         connection.send(&["PING"]);

@@ -15,6 +15,7 @@ use cluster::{ClusterState, NodeId, RoutingMap, RoutingNode};
 use commands::facts::{JournalFacts, NodeFacts, ReplicationFacts, Scale};
 use commands::statistics::WaitReason;
 use node::{BusLoad, FromControl, Random};
+use replication::Allowance;
 use slot::{SLOT_COUNT, SlotSet};
 use std::sync::Arc;
 
@@ -56,7 +57,7 @@ const REASONS: [WaitReason; 14] = [
 pub const CROSSINGS: u64 = (WAYS.len() * REASONS.len()) as u64;
 /// How many clients a run has, if its reasons do not need more.
 const CLIENTS: usize = 3;
-/// How long CLIENT PAUSE lasts, unless time is skipped.
+/// How long CLIENT PAUSE and the wait for a slow replica last, unless time is skipped.
 const PAUSE_MS: u64 = 2;
 
 /// What a seed has crossed.
@@ -73,9 +74,16 @@ pub struct Crossing {
 /// Runs a seed, and fails if a command does not end, or if no order of the commands explains the answers and the keys.
 pub fn run_crossing(seed: u64) -> Result<Crossing, Failure> {
     let number = seed & !super::PARKING;
-    let way = WAYS[number as usize % WAYS.len()];
-    let reason = REASONS[number as usize / WAYS.len() % REASONS.len()];
-    let is_mixed = number / CROSSINGS % 2 == 1;
+    cross(seed, REASONS[number as usize / WAYS.len() % REASONS.len()], number / CROSSINGS % 2 == 1)
+}
+
+/// Does the same as [`run_crossing`] for the wait for a slow replica. In two of three seeds, a second reason overlaps with it.
+pub fn run_throttled_crossing(seed: u64) -> Result<Crossing, Failure> {
+    cross(seed, WaitReason::SlowReplica, !seed.is_multiple_of(3))
+}
+
+fn cross(seed: u64, reason: WaitReason, is_mixed: bool) -> Result<Crossing, Failure> {
+    let way = WAYS[(seed & !super::PARKING) as usize % WAYS.len()];
     let run = || {
         let mut random = Random::new(seed);
         let second = REASONS[random.below(REASONS.len() as u64) as usize];
@@ -182,6 +190,13 @@ impl Causes {
             }
             WaitReason::LogBacklog => {
                 world.cores[core].set_log_behind(holds);
+                return world.turn(core, |_| ());
+            }
+            WaitReason::SlowReplica => {
+                // The rate lets one batch pass at a time.
+                let used_until_ms = world.cores[core].now().unix_ms() + PAUSE_MS;
+                world.cores[core]
+                    .set_allowance(Allowance { rate: if holds { 250 } else { 0 }, used_until_ms });
                 return world.turn(core, |_| ());
             }
             WaitReason::ClusterBus => {
