@@ -5,6 +5,7 @@
 //!     replica ──► Proxy ──► primary
 //!                   '── cut(): both ends see the connection close
 //!                   '── cut_after(bytes): the same, in the middle of what the primary sends
+//!                   '── slow_down(rate): what the primary sends passes at this rate
 //!                   '── asked(): what the other side has sent to the primary
 //! ```
 //!
@@ -16,6 +17,7 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 /// A listener on the loopback address that passes all bytes on to another port.
 #[derive(Debug)]
@@ -33,6 +35,8 @@ struct Shared {
     /// The planned cuts. Each number is how many bytes from the target pass after the cut before.
     cuts: Mutex<VecDeque<u32>>,
     passed: AtomicU64,
+    /// How many bytes from the target pass in a second at most; 0 means no limit.
+    rate: AtomicU64,
     /// The bytes that each client has sent.
     asked: Mutex<Vec<Vec<u8>>>,
     over: AtomicBool,
@@ -55,6 +59,7 @@ impl Proxy {
             ends: Mutex::default(),
             cuts: Mutex::default(),
             passed: AtomicU64::new(0),
+            rate: AtomicU64::new(0),
             asked: Mutex::default(),
             over: AtomicBool::new(false),
         });
@@ -89,6 +94,11 @@ impl Proxy {
     /// connects again at once.
     pub fn cut_after_each(&self, bytes: &[u32]) {
         *self.shared.cuts() = bytes.iter().copied().collect();
+    }
+
+    /// Lets at most so many bytes a second come from the target, on each connection. 0 means no limit.
+    pub fn slow_down(&self, rate: u64) {
+        self.shared.rate.store(rate, Ordering::SeqCst);
     }
 
     /// Returns how many planned cuts are still to come.
@@ -136,8 +146,11 @@ impl Shared {
         std::thread::spawn(move || pass(from_server, client, |bytes| shared.count(bytes.len())));
     }
 
-    /// Counts bytes from the target. Returns whether they may pass, or a planned cut is due.
+    /// Counts bytes from the target, and takes the time that they need. Returns whether they may pass, or a planned cut is due.
     fn count(&self, bytes: usize) -> bool {
+        if let Some(us) = (bytes as u64 * 1_000_000).checked_div(self.rate.load(Ordering::SeqCst)) {
+            std::thread::sleep(Duration::from_micros(us));
+        }
         let may_pass = {
             let mut cuts = self.cuts();
             match cuts.front_mut().map(|left| (left.checked_sub(bytes as u32), left)) {

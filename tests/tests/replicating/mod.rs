@@ -22,3 +22,4 @@ mod sync_old_files;
 mod sync_operations;
 mod sync_pops;
 mod sync_stray_keys;
+mod throttling;

@@ -91,6 +91,10 @@ impl Fleet {
             )
             .with("repl-backlog-size", &BACKLOG_BYTES.to_string())
             .with("repl-diskless-sync-delay", "0")
+            .with(
+                "repl-throttling-enabled",
+                if matches!(setting, Setting::Cluster | Setting::Sync) { "yes" } else { "no" },
+            )
             // On a slow machine, too, an orderly stop waits for the replica, and so loses nothing.
             .with("shutdown-timeout", &(options.patience.as_secs() / 2).to_string());
         if is_cluster {
