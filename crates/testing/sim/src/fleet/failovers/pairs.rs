@@ -18,7 +18,8 @@
 //! 4. An operator forces a shard to serve that is down while one of its nodes loads, or after such a power loss. That loses no write
 //!    which a running or a loading node has (`operator.rs`).
 //! 5. When the last passing trouble is over, the shards need few elections, however slow the disks of the replicas are. If all disks
-//!    are slow, each primary tries to hand over, and those attempts cannot be told from elections.
+//!    are slow, each primary tries to hand over, and those attempts cannot be told from elections. A voter that has just started refuses
+//!    its vote until it has missed a frozen node for a node timeout, so the elections of that time do not count either.
 //! 6. A node becomes a member only when a restart would find its copy (`site.rs`).
 //!
 //! Nodes with the same part get the same faults, so only one of them is tried.
@@ -332,7 +333,10 @@ fn await_service(run: &mut Run, shape: Shape) -> Result<bool, String> {
         }
     };
     let elections = run.site.epoch().saturating_sub(epoch);
-    let counts_elections = run.site.layout.is_founded() && !run.site.nodes.iter().all(Node::has_slow_fsyncs);
+    let misses_frozen = run.site.nodes.iter().any(|node| node.has(|it| it == Trouble::Paused))
+        && run.site.now_us() < run.site.disturbed_us + run.site.layout.node_timeout_us + 2 * SECOND_US;
+    let counts_elections =
+        run.site.layout.is_founded() && !run.site.nodes.iter().all(Node::has_slow_fsyncs) && !misses_frozen;
     let at = seconds(run.site.now_us());
     match serves(run) {
         false if has_voters(run) && has_nodes(run) && each_shard_has(run, is_enough) => {
