@@ -642,7 +642,8 @@ impl Applier {
         }
         let mut slices = 0_u64;
         let _ = row.for_each_key(args, |at| slices |= 1 << self.slices.of(slot::slot_of(args.get(at))));
-        match row.joined.is_some() && slices.count_ones() > 1 && row.has_whole_groups(args) {
+        match slices.count_ones() > 1 && row.joined.is_some() && row.is_write() && row.has_whole_groups(args)
+        {
             true => Place::Parts(row.key_range().step as u8),
             false => Place::Slices(slices.max(1)),
         }

@@ -8,8 +8,8 @@ use node::{FromControl, ToControl, ToReplication};
 /// Makes a hash whose DUMP takes dozens of turns.
 fn fill(node: &mut Node, key: &str) {
     for first in (0..100_000).step_by(1000) {
-        let fields: String = (first..first + 1000).map(|field| format!(" field:{field} {field}")).collect();
-        node.exchange(0, &format!("HSET {key}{fields}\r\n"));
+        let fields: Vec<String> = (2 * first..2 * first + 2000).map(|word| format!("word:{word}")).collect();
+        node.ask(0, &Vec::from_iter(["HSET", key].into_iter().chain(fields.iter().map(String::as_str))));
     }
 }
 

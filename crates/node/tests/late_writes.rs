@@ -40,11 +40,7 @@ fn the_stream_waits_for_a_write_whose_key_is_on_its_way_to_another_server() {
 fn a_write_that_waits_for_a_snapshot_of_a_huge_value_does_not_hold_the_stream() {
     let (mut node, mut merge) = (Node::new(2), Merge::starting_at(CUT.id));
     let ([huge, version], bystander) = ([1, 0].map(|core| key_of(core, "k")), node.connect(0));
-    for first in (0..10_000).step_by(100) {
-        let fields: String =
-            (first..first + 100).map(|field| format!(" {field} {}", "v".repeat(1000))).collect();
-        node.exchange(0, &format!("HSET {huge}{fields}\r\n"));
-    }
+    (0..10_000).for_each(|field| _ = node.ask(1, &["HSET", &huge, &field.to_string(), &"v".repeat(1000)]));
     node.turn(0, |core| {
         core.handle_control(FromControl::Cut(Cut { snapshot: Some(SnapshotFormat::Rdb(12)), ..CUT }))
     });

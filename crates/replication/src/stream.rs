@@ -211,7 +211,7 @@ mod tests {
         let mut stream = begun();
         stream.handle_sealed(Sealed { late: 1, ..change(2, 5) });
         assert_eq!(whole(&mut stream), []);
-        assert_eq!(stream.set_stuck(true), Some(Appended::Whole(stream.position(), Some(0))));
+        assert_eq!(stream.set_stuck(true), Some(Appended::Whole(stream.position(), None)));
         assert_eq!(stream.set_stuck(true), None);
         stream.handle_sealed(change(3, 5));
         assert_eq!(whole(&mut stream), [Some(3)]);

@@ -7,6 +7,7 @@ mod loading_nodes;
 mod long_life;
 mod mirror;
 mod mixed_writes;
+mod prefixes;
 mod propagation;
 mod redis_stack;
 mod replay;

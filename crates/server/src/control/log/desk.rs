@@ -1,4 +1,4 @@
-//! The desk: while the hub sleeps, it lends the stream to the cores, which merge, write the AOF and feed the replicas by themselves.
+//! The desk: while the hub sleeps, it lends the stream to the only active core, which merges, writes the AOF and feeds the replicas by itself.
 //!
 //! ```text
 //!     core:  seal --> hand_in: merge --> write, with its seat free --> commit point --> replies --> replicas
