@@ -12,6 +12,7 @@ mod cluster {
 }
 mod cores {
     pub mod busiest_thread;
+    pub mod instructions;
     pub mod many_cores;
     pub mod waking;
 }
@@ -73,6 +74,7 @@ pub enum Measurement {
     ManyCores(cores::many_cores::Options),
     Waking(cores::waking::Options),
     BusiestThread(cores::busiest_thread::Options),
+    Instructions(cores::instructions::Options),
     Types(cost::types::Options),
     FurtherTypes(cost::further_types::Options),
     Vectors(cost::vectors::Options),
@@ -119,6 +121,7 @@ impl Measurement {
             Measurement::ManyCores(options) => cores::many_cores::run(options),
             Measurement::Waking(options) => cores::waking::run(options),
             Measurement::BusiestThread(options) => cores::busiest_thread::run(options),
+            Measurement::Instructions(options) => cores::instructions::run(options),
             Measurement::Types(options) => cost::types::run(options),
             Measurement::FurtherTypes(options) => cost::further_types::run(options),
             Measurement::Vectors(options) => cost::vectors::run(options),

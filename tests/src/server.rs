@@ -89,6 +89,8 @@ pub struct Setup {
     tls: Option<Credentials>,
     directives: Vec<(String, String)>,
     environment: Vec<(String, String)>,
+    /// A program with its arguments that runs the server, if there is one.
+    launcher: &'static str,
 }
 
 impl Setup {
@@ -103,6 +105,7 @@ impl Setup {
             tls: None,
             directives: Vec::new(),
             environment: Vec::new(),
+            launcher: "",
         }
     }
 
@@ -148,6 +151,11 @@ impl Setup {
     pub fn env(mut self, name: &str, value: &str) -> Setup {
         self.environment.push((name.into(), value.into()));
         self
+    }
+
+    /// Has the server run by another program, such as valgrind. Blanks separate its arguments.
+    pub fn under(self, launcher: &'static str) -> Setup {
+        Setup { launcher, ..self }
     }
 
     /// Puts the directives into a file `server.conf` in the server's directory, for CONFIG REWRITE.
@@ -214,7 +222,9 @@ impl Setup {
             }
         }
         all.extend(self.directives.iter().cloned());
-        let mut command = Command::new(&self.program.path);
+        let mut words = self.launcher.split_whitespace().map(Path::new).chain([&*self.program.path]);
+        let mut command = Command::new(words.next().expect("there is a program"));
+        command.args(words);
         command.envs(self.environment.iter().cloned());
         if self.config_file {
             let file = dir.join("server.conf");

@@ -184,8 +184,10 @@ impl Merge {
 
     /// Takes the next batch, together with those that bring its late parts.
     fn take_span(&mut self) -> Option<Sealed> {
+        // A cut ends a span, so parts may be missing without one.
+        let was_whole = self.is_whole();
         while let Some(sealed) = self.take_next() {
-            if self.span.is_none() && (self.is_whole() || self.is_stuck) {
+            if self.span.is_none() && (was_whole && self.is_whole() || self.is_stuck) {
                 return Some(sealed);
             }
             extend_span(self.span.get_or_insert_default(), &sealed);
@@ -416,6 +418,8 @@ mod tests {
         let mut merge = with_half();
         merge.push(sealed(3, &[cut(2)]));
         assert_eq!(drain(&mut merge), "half {cut 2}{3}");
+        merge.push(Sealed { completes: 1, ..sealed(4, &[commands(0, &["one "]), commands(0, &["other "])]) });
+        assert!(drain(&mut merge).ends_with("one other *1\r\n$4\r\nEXEC\r\n{4}"));
     }
 
     proptest! {

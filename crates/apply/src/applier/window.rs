@@ -14,7 +14,7 @@ use node::{Lane, Source};
 use resp::Args;
 use slot::{Homes, ones};
 
-/// A window is full when it has so many commands for each active core, or so many in all.
+/// A window is full when it has so many commands in one lane, or for each active core, or so many in all.
 const COMMANDS_OF_CORE: usize = 1024;
 const COMMANDS: usize = 8 * COMMANDS_OF_CORE;
 /// Commands that one core runs with all keys of the node, about. Readers wait for less than a millisecond.
@@ -115,20 +115,26 @@ impl Window {
     /// Adds a command to a lane. The window will have about `bytes_left` more, from this command on.
     #[inline]
     pub fn push(&mut self, lane: u8, source: Source, args: Args<'_>, bytes_left: usize) {
-        if self.used & 1 << lane == 0 {
-            self.open(lane, args, bytes_left);
-        }
-        self.lanes[usize::from(lane)].push(source, args);
-        self.commands += 1;
+        self.lane_for(lane, args, bytes_left).push(source, args);
     }
 
     /// Adds these arguments of a command such as MSET to a lane, as a command of their own.
     pub fn push_part(&mut self, lane: u8, source: Source, args: Args<'_>, part: std::ops::Range<usize>) {
-        if self.used & 1 << lane == 0 {
-            self.open(lane, args, 0);
+        self.lane_for(lane, args, 0).push_part(source, args, part);
+    }
+
+    /// Counts a command, and returns the lane to which it is about to be added.
+    #[inline]
+    fn lane_for(&mut self, slice: u8, args: Args<'_>, bytes_left: usize) -> &mut Lane {
+        if self.used & 1 << slice == 0 {
+            self.open(slice, args, bytes_left);
         }
-        self.lanes[usize::from(lane)].push_part(source, args, part);
+        let lane = &mut self.lanes[usize::from(slice)];
         self.commands += 1;
+        if lane.commands.len() + 1 >= COMMANDS_OF_CORE {
+            self.most = 0;
+        }
+        lane
     }
 
     /// Begins a lane. Room for long commands saves the copies of a lane that grows by doubling.
