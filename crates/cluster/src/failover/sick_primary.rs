@@ -25,6 +25,8 @@ use crate::sync::SyncCommit;
 
 /// The ticks in which a replica has to begin its failover.
 const BEGINNING: u64 = 20;
+/// The node timeouts that a replica with a slow disk has instead. Two candidates would split the votes.
+const SLOW_BEGINNING: u64 = 4;
 /// The ticks between the first two rounds, and the most between two later ones.
 const PAUSES: (u64, u64) = (10, 300);
 
@@ -107,7 +109,9 @@ impl Search {
         (self.trial_save, self.obstacle) = (None, None);
         let label = cx.nodes[replica].label();
         let text = format!("Asking replica {label} to take over, because this node's disk is sick");
-        self.rotation.ask(cx, replica, force, BEGINNING, text);
+        let patience =
+            if cx.nodes[replica].copy.is_slow { SLOW_BEGINNING * cx.timeout_ticks() } else { BEGINNING };
+        self.rotation.ask(cx, replica, force, patience, text);
     }
 
     fn log_obstacle(&mut self, cx: &mut Step<'_>, obstacle: &'static str) {
