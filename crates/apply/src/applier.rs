@@ -22,10 +22,12 @@
 //! Not here: the link, its offsets in the primary's count, and acknowledgements (the shell's hub).
 
 mod deletions;
+mod only_keys;
 mod schedule;
 mod window;
 
 use self::deletions::Deletions;
+use self::only_keys::OnlyKeys;
 use self::schedule::Schedule;
 use self::window::{Closed, Window};
 use acl::{Name, Renames};
@@ -413,7 +415,12 @@ impl Applier {
     /// Does the same as [`Applier::gather`] with the rest of a chunk, which was parsed from these bytes.
     fn gather_from(&mut self, chunk: &resp::Batch, bytes: &[u8]) -> bool {
         let most = if self.imported.is_some() { IMPORT_WINDOW } else { WINDOW };
-        while let Some(&frame) = chunk.commands().get(self.next) {
+        loop {
+            self.take_ordinary(chunk, bytes, most);
+            if self.window_bytes >= most || self.window.is_full() {
+                return true;
+            }
+            let Some(&frame) = chunk.commands().get(self.next) else { return false };
             self.offset = self.base + u64::from(frame.start);
             self.window_left =
                 (bytes.len() - frame.start as usize).min(most.saturating_sub(self.window_bytes));
@@ -433,11 +440,36 @@ impl Applier {
             if !self.is_in_unit {
                 self.window_end = Source { db: self.db, offset: self.base + u64::from(frame.end) };
             }
-            if taken == Taken::AsLast || self.window_bytes >= most || self.window.is_full() {
+            if taken == Taken::AsLast {
                 return true;
             }
         }
-        false
+    }
+
+    /// Takes the next commands of a chunk as long as nothing but the slice of their only key has to be decided, and the window has less
+    /// than `most` bytes. That is most of a stream, and all of it passes this one thread.
+    fn take_ordinary(&mut self, chunk: &resp::Batch, bytes: &[u8], most: usize) {
+        let frames = &chunk.commands()[self.next..];
+        let is_usual = !self.is_in_unit && self.imported.is_none() && self.chunk_apart == 0;
+        let Some(first) = frames.first().filter(|_| is_usual && self.db < self.rules.databases) else {
+            return;
+        };
+        let limit = bytes.len().min(first.start as usize + most.saturating_sub(self.window_bytes));
+        let (has_one_lane, mut keys, mut taken) = (self.window.has_one_lane(), OnlyKeys::default(), 0);
+        for frame in frames {
+            let args = chunk.args(bytes, self.next + taken);
+            let is_open = (frame.start as usize) < limit && !self.window.is_full();
+            let Some(key) = keys.of(args).filter(|_| is_open) else { break };
+            let lane = if has_one_lane { 0 } else { self.slices.of(slot::slot_of(key)) };
+            let source = Source { db: self.db, offset: self.base + u64::from(frame.start) };
+            self.window.push(lane, source, args, limit - frame.start as usize);
+            taken += 1;
+        }
+        if let Some(last) = frames[..taken].last() {
+            self.next += taken;
+            self.window_bytes += (last.end - first.start) as usize;
+            self.window_end = Source { db: self.db, offset: self.base + u64::from(last.end) };
+        }
     }
 
     /// Takes a command that the table does not know as one on keys. It may frame others, or have another name.

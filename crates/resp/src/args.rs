@@ -215,23 +215,31 @@ impl OwnedBatch {
     }
 
     /// Appends a command. Big values are shared, and everything else is copied: in one piece, if all arguments are in their buffer.
-    #[inline]
+    #[inline(always)]
     pub fn push(&mut self, args: Args<'_>) {
-        let Args { buffer, args: all, .. } = args;
+        let Args { buffer, args: all, batch } = args;
         let (from, to, at) = (all[0].range().start, all[all.len() - 1].range().end, self.bytes.len());
-        if all.iter().any(|arg| arg.kind() != 0) || at + to - from > crate::MAX_OFFSET {
-            return self.push_some(args, 0..args.len());
+        let may_lie_apart = !batch.bigs.is_empty() || !batch.unescaped.is_empty();
+        if may_lie_apart && all.iter().any(|arg| arg.kind() != 0) || at + to - from > crate::MAX_OFFSET {
+            return self.push_apart(args);
         }
         self.bytes.extend_from_slice(&buffer[from..to]);
-        let (first_arg, argc) = (self.batch.args.len() as u32, all.len() as u32);
-        let moved = |arg: &Arg| Arg { start: (arg.start as usize - from + at) as u32, len: arg.len };
-        self.batch.args.extend(all.iter().map(moved));
+        let (first_arg, argc, shift) =
+            (self.batch.args.len() as u32, all.len() as u32, at.wrapping_sub(from) as u32);
+        for arg in all {
+            self.batch.args.push(Arg { start: arg.start.wrapping_add(shift), len: arg.len });
+        }
         self.batch.frames.push(CommandFrame {
             start: at as u32,
             end: self.bytes.len() as u32,
             first_arg,
             argc,
         });
+    }
+
+    #[inline(never)]
+    fn push_apart(&mut self, args: Args<'_>) {
+        self.push_some(args, 0..args.len());
     }
 
     /// Appends a command under another name.

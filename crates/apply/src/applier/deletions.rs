@@ -4,6 +4,11 @@
 use commands::KEEPS_EMPTIED;
 use std::collections::VecDeque;
 
+/// Returns whether the command of this name may have to be marked.
+pub fn is_deletion(name: &str) -> bool {
+    matches!(name, "json.del" | "json.forget")
+}
+
 /// The offsets of the deletions that are parsed and not marked yet, in their order.
 #[derive(Default)]
 pub struct Deletions(VecDeque<u64>);
@@ -11,7 +16,7 @@ pub struct Deletions(VecDeque<u64>);
 impl Deletions {
     /// Notes a command, if it is a deletion.
     pub fn note(&mut self, name: &str, offset: u64) {
-        if matches!(name, "json.del" | "json.forget") {
+        if is_deletion(name) {
             self.0.push_back(offset);
         }
     }
