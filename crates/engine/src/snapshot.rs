@@ -145,6 +145,11 @@ impl Snapshots {
         })
     }
 
+    /// Whether a value that takes so much memory is read in steps, for which its writes wait.
+    pub fn is_huge(scale: Scale, memory: usize) -> bool {
+        memory > scale.of(HUGE)
+    }
+
     /// Whether a huge value is small enough to be written at once while somebody waits for all keys.
     pub fn is_soon_written(keyspace: &Keyspace, scale: Scale, db: u16, key: &[u8]) -> bool {
         let entry = keyspace.find(db, keyspace.locate(key), key);

@@ -159,6 +159,11 @@ impl Keyspace {
         })
     }
 
+    /// Returns up to how many bytes a key may be missing in [`Keyspace::biggest`], because the list is full of bigger ones.
+    pub fn most_unlisted(&self) -> usize {
+        self.biggest.bound as usize
+    }
+
     /// Returns the bytes of the largest value that is no string, without compression and as far as it is listed.
     pub fn largest_collection(&self) -> usize {
         let collections = self.biggest().filter(|big| big.entry.value_type() != ValueType::String);

@@ -36,22 +36,25 @@ fn the_stream_waits_for_a_write_whose_key_is_on_its_way_to_another_server() {
     }
 }
 
+/// The second value is missing in the list of big keys, which larger ones fill.
 #[test]
 fn a_write_that_waits_for_a_snapshot_of_a_huge_value_does_not_hold_the_stream() {
-    let (mut node, mut merge) = (Node::new(2), Merge::starting_at(CUT.id));
-    let ([huge, version], bystander) = ([1, 0].map(|core| key_of(core, "k")), node.connect(0));
-    (0..10_000).for_each(|field| _ = node.ask(1, &["HSET", &huge, &field.to_string(), &"v".repeat(1000)]));
-    node.turn(0, |core| {
-        core.handle_control(FromControl::Cut(Cut { snapshot: Some(SnapshotFormat::Rdb(12)), ..CUT }))
-    });
-    node.deliver_all();
-    node.send_bytes(0, format!("HSET {huge} new 1\r\nINCR {version}\r\n").as_bytes());
-    node.send_bytes(bystander, format!("SET {version}x 1\r\n").as_bytes());
-    node.deliver_all();
-    assert_eq!((node.text(0).as_str(), merged(&mut node, &mut merge).as_str()), ("", "SELECT SET"));
-    node.tick_until_settled();
-    assert_eq!(
-        (node.text(0).as_str(), merged(&mut node, &mut merge).as_str()),
-        (":1\r\n:1\r\n", "HSET INCR")
-    );
+    for larger in [0, 200] {
+        let (mut node, mut merge) = (Node::new(2), Merge::starting_at(CUT.id));
+        let ([huge, version], bystander) = ([1, 0].map(|core| key_of(core, "k")), node.connect(0));
+        for number in 0..larger {
+            node.ask(1, &["SETRANGE", &key_of(1, &format!("larger{number}:")), "2000000", "x"]);
+        }
+        (0..1_000).for_each(|field| _ = node.ask(1, &["HSET", &huge, &field.to_string(), &"v".repeat(1000)]));
+        let cut = Cut { snapshot: Some(SnapshotFormat::Rdb(12)), ..CUT };
+        node.turn(0, |core| core.handle_control(FromControl::Cut(cut)));
+        node.deliver_all();
+        node.send_bytes(0, format!("HSET {huge} new 1\r\nINCR {version}\r\n").as_bytes());
+        node.send_bytes(bystander, format!("SET {version}x 1\r\n").as_bytes());
+        node.deliver_all();
+        assert_eq!([node.text(0), merged(&mut node, &mut merge)], ["", "SELECT SET"], "{larger}");
+        node.turn(1, |core| core.handle_control(FromControl::EndSnapshot(CUT.id)));
+        node.tick_until_settled();
+        assert_eq!([node.text(0), merged(&mut node, &mut merge)], [":1\r\n:1\r\n", "HSET INCR"], "{larger}");
+    }
 }

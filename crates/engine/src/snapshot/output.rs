@@ -6,7 +6,7 @@ use super::SnapshotWork;
 use super::databases::Databases;
 use super::expiries::Expiries;
 use super::writer::{EntryWriter, SnapshotFormat};
-use super::{HUGE, PART, SnapshotPart, SnapshotState, WALKED};
+use super::{HUGE, PART, SnapshotPart, SnapshotState, Snapshots, WALKED};
 use crate::{Hold, Reading};
 use commands::dump::value::{to_write, usage};
 use commands::facts::Scale;
@@ -111,7 +111,7 @@ impl Output {
 
     /// Returns whether a value that takes so much memory is written in steps.
     pub fn is_huge(&self, memory: usize) -> bool {
-        memory > self.scale.of(HUGE)
+        Snapshots::is_huge(self.scale, memory)
     }
 
     pub fn has_huge(&self) -> bool {

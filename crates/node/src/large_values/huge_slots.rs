@@ -1,7 +1,8 @@
-//! Tells all cores the slots in which a write may have to wait long for a snapshot, so that they divide no such write.
+//! Tells all cores the slots in which a write may have to wait for a snapshot, so that they divide no such write.
 //!
 //! A divided write that waits is late, and the log of the whole node waits for it. Any other write waits alone. The marks are a hint:
-//! they come from the list of big keys, and stay until this core's part of the snapshot has ended.
+//! they come from the list of big keys, and stay until this core's part of the snapshot has ended. If huge values fill that list, all slots
+//! are marked.
 
 use commands::Command;
 use commands::facts::{MarkedSlots, Marks};
@@ -31,11 +32,11 @@ impl HugeSlots {
             return;
         }
         let (keyspace, node, mut marks) = (&engine.keyspace, &engine.facts().node, None);
-        for big in keyspace
-            .biggest()
-            .filter(|big| !Snapshots::is_soon_written(keyspace, node.scale, big.db, big.key))
-        {
-            marks.get_or_insert_with(|| Marks::new(&node.huge_slots)).add(Some(slot::slot_of(big.key)));
+        let is_huge = |memory| Snapshots::is_huge(node.scale, memory);
+        let listed = keyspace.biggest().filter(|big| is_huge(big.entry.plain_memory()));
+        let all = is_huge(keyspace.most_unlisted()).then_some(None);
+        for slot in listed.map(|big| Some(slot::slot_of(big.key))).chain(all) {
+            marks.get_or_insert_with(|| Marks::new(&node.huge_slots)).add(slot);
         }
         self.marks = Some((slices, marks));
     }
