@@ -32,12 +32,24 @@ pub struct Backlog {
     first: u64,
     len: u64,
     blocks: VecDeque<Block>,
+    /// The first offset from which a reader gets only whole changes.
+    whole_from: u64,
 }
 
 impl Backlog {
     /// Returns an empty backlog, whose first byte will have this offset.
     pub fn new(first: u64, size: u64) -> Backlog {
-        Backlog { size, first, len: 0, blocks: VecDeque::new() }
+        Backlog { size, first, len: 0, blocks: VecDeque::new(), whole_from: first }
+    }
+
+    /// Notes that the bytes so far end within a change.
+    pub fn mark_torn(&mut self) {
+        self.whole_from = self.first + self.len;
+    }
+
+    /// Returns whether a reader that begins at this offset would see a part of a change.
+    pub fn is_torn_from(&self, from: u64) -> bool {
+        from < self.whole_from
     }
 
     /// Returns the offset of the first byte; if there is none yet, that of the next byte.

@@ -93,6 +93,9 @@ pub enum FullSyncNeeded {
     /// The backlog no longer has the bytes, or does not have them yet.
     #[error("the backlog does not reach from offset {0} on")]
     NotInBacklog(i64),
+    /// The replica would show a part of a change.
+    #[error("the backlog has writes that have passed a stuck script")]
+    Torn,
 }
 
 /// The history of one node.
@@ -144,11 +147,16 @@ impl History {
         if wanted > shared && !is_planted(Bug::ForkIgnored) {
             return Err(FullSyncNeeded::Parted { asked: from, shared });
         }
-        let held = self.backlog.as_ref().map(|backlog| backlog.first()..=self.offset + 1);
-        match held.is_some_and(|held| held.contains(&wanted)) {
-            true => Ok(wanted),
-            false => Err(FullSyncNeeded::NotInBacklog(from)),
+        match self.backlog.as_ref().filter(|backlog| (backlog.first()..=self.offset + 1).contains(&wanted)) {
+            Some(backlog) if backlog.is_torn_from(wanted) => Err(FullSyncNeeded::Torn),
+            Some(_) => Ok(wanted),
+            None => Err(FullSyncNeeded::NotInBacklog(from)),
         }
+    }
+
+    /// Notes that the stream ends within a change. No replica may continue from before this point.
+    pub fn mark_torn(&mut self) {
+        self.backlog.iter_mut().for_each(Backlog::mark_torn);
     }
 
     /// Adds bytes to the stream. Without a backlog they are not counted (invariant 3).

@@ -126,6 +126,9 @@ impl Stream {
             };
             let position = Position { number: *passed, offset: history.offset() };
             offsets.passed(position.number, position.offset);
+            if merge.is_stuck() && !merge.is_whole() {
+                history.mark_torn();
+            }
             reader(match merge.is_whole() || merge.is_stuck() {
                 true => Appended::Whole(position, merge.database()),
                 false => Appended::Partial,
@@ -219,6 +222,26 @@ mod tests {
         stream.handle_sealed(change(4, 5));
         stream.handle_sealed(Sealed { completes: 1, ..change(5, 5) });
         assert_eq!(whole(&mut stream), [Some(5)]);
+    }
+
+    #[test]
+    fn no_replica_continues_through_writes_that_have_passed_a_stuck_core() {
+        let mut stream = begun();
+        stream.history.begin(ReplicationId::random(|| 7), 1 << 20);
+        let next = |stream: &Stream| stream.history.offset() + 1;
+        let resume = |stream: &Stream, from: u64| {
+            stream.history.can_continue(stream.history.id().as_str().as_bytes(), from as i64)
+        };
+        let before = next(&stream);
+        stream.set_stuck(true);
+        stream.handle_sealed(change(2, 5));
+        whole(&mut stream);
+        assert_eq!(resume(&stream, before), Ok(before));
+        stream.handle_sealed(Sealed { late: 1, ..change(3, 5) });
+        stream.handle_sealed(Sealed { completes: 1, ..change(4, 5) });
+        whole(&mut stream);
+        assert_eq!(resume(&stream, before), Err(crate::FullSyncNeeded::Torn));
+        assert_eq!(resume(&stream, next(&stream)), Ok(next(&stream)));
     }
 
     #[test]
