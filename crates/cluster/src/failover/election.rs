@@ -47,6 +47,8 @@ pub(crate) struct Election {
     silent_siblings: BTreeSet<NodeKey>,
     request: Option<Request>,
     tries: u32,
+    /// The save for which our last vote for a sibling waits.
+    vote_save: u64,
     /// Since when only the turns of other shards keep us from asking.
     ready_ms: Option<u64>,
     /// What prevents the failover, and since when, or when it was last logged.
@@ -77,9 +79,9 @@ impl Election {
         self.tries -= u32::from(self.request.take().is_some());
     }
 
-    /// Rule 2: leaves a sibling, which has got this node's vote, the time to win.
-    pub fn give_way(&mut self, now_ms: u64) {
-        (self.request, self.may_begin_early, self.tries) = (None, false, 0);
+    /// Rule 2: leaves a sibling the time to win. It gets this node's vote when this save is done.
+    pub fn give_way(&mut self, now_ms: u64, save: u64) {
+        (self.request, self.may_begin_early, self.tries, self.vote_save) = (None, false, 0, save);
         self.start_ms = now_ms + FIXED_DELAY_MS + RANK_DELAY_MS;
     }
 }
@@ -145,6 +147,9 @@ impl Cluster {
             self.election.request = None;
             return self
                 .log_obstacle(now_ms, "Another replica has won, and waits for the lease of the master.");
+        }
+        if !is_manual && self.saved_version() < self.election.vote_save {
+            return self.election.give_way(now_ms, self.election.vote_save);
         }
         let timeout = self.election_timeout_ms();
         if self.election.start_ms == 0 {

@@ -60,7 +60,7 @@ impl Cluster {
             primary.vote = Some(Vote { candidate, epoch: self.current_epoch, at_ms: now_ms });
         }
         if self.me().replica_of() == Some(primary) && !is_planted(Bug::VoterGoesOnStanding) {
-            self.election.give_way(now_ms);
+            self.election.give_way(now_ms, self.saves.asked + 1);
         }
         self.todo.save_first();
         self.send_vote(candidate, primary, request);

@@ -471,21 +471,27 @@ fn a_late_election_erases_nothing() {
         (179, "7.100 s Pause of Replica"),
         (180, "12.000 s Pause of Replica"),
     ] {
-        let pairs = run_all([seed], Pairs::of).remove(0);
-        let numbers = pairs.ending_with(second).map(|number| number as u64);
-        assert!(!run_all(numbers, |number| pairs.run(number as usize)).is_empty());
+        run_pairs(seed, second);
     }
 }
 
 /// Both replicas need longer for an election than a primary holds its writes. The only replica is slow, and so counts as sick.
 #[test]
 fn a_full_primary_hands_over_to_a_slow_replica() {
-    for (seed, second) in [(582, "0.000 s HalfSlowFsyncs of Replicas"), (349, "0.000 s FullForGood of Voter")]
-    {
-        let pairs = run_all([seed], Pairs::of).remove(0);
-        let numbers = pairs.ending_with(second).map(|number| number as u64);
-        assert!(!run_all(numbers, |number| pairs.run(number as usize)).is_empty());
-    }
+    run_pairs(582, "0.000 s HalfSlowFsyncs of Replicas");
+    run_pairs(349, "0.000 s FullForGood of Voter");
+}
+
+#[test]
+fn a_replica_does_not_stand_while_its_vote_for_a_sibling_waits_for_its_slow_disk() {
+    run_pairs(63, "0.000 s CrashForGood of Primary");
+}
+
+/// Plays the pairs of a seed whose names end with this text.
+fn run_pairs(seed: u64, second: &str) {
+    let pairs = run_all([seed], Pairs::of).remove(0);
+    let numbers = pairs.ending_with(second).map(|number| number as u64);
+    assert!(!run_all(numbers, |number| pairs.run(number as usize)).is_empty());
 }
 
 #[test]
