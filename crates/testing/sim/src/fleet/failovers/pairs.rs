@@ -8,7 +8,8 @@
 //!
 //! 1. If a majority of the voters runs, and each shard has a running node that can know that it has all writes, all shards serve.
 //!    Without sync commit, a former primary with data is enough. A node with a full disk votes and holds a copy, but each shard needs
-//!    one working disk. With `min-sync-replicas 1` it needs two, whose fsyncs take half a node timeout at most.
+//!    one working disk. With `min-sync-replicas 1` it needs two, whose fsyncs take half a node timeout at most. Without sync commit,
+//!    the successor of a full primary has to save `nodes.conf` twice within a manual failover, so its fsyncs may take a second at most.
 //! 2. An orderly stop ends no worse than `kill -9` at the same moment: it leaves no shard down, and loses no earlier write, unless
 //!    the kill does. A shard may stay down if it keeps writes that the kill loses. With sync commit, it may also if the nodes that
 //!    run lack an acknowledged write, or if a shard has no record yet: the first one needs all nodes, however one of them has ended.
@@ -356,7 +357,11 @@ fn can_take_writes(site: &Site, shard: usize, is_up: impl Fn(&Node) -> bool) -> 
     let fewest = site.layout.fewest_copies();
     let is_quick =
         |&host: &usize| fewest == 1 || !site.nodes[host].fsyncs_take_over(site.layout.node_timeout_us / 2);
-    up().filter(has_disk).filter(is_quick).count() >= fewest && !site.has_lost_all_members(shard)
+    let leader = site.leaders[shard];
+    let needs_pause = !site.layout.has_sync_commit() && is_up(&site.nodes[leader]) && !has_disk(&leader);
+    let fits_pause = |&host: &usize| !needs_pause || !site.nodes[host].fsyncs_take_over(SECOND_US);
+    up().filter(has_disk).filter(is_quick).filter(fits_pause).count() >= fewest
+        && !site.has_lost_all_members(shard)
 }
 
 /// Waits until the passing troubles are over. The operator of rule 4 acts once meanwhile, when nothing but loads is going to end.

@@ -8,6 +8,7 @@ use crate::fleet::connection::Connection;
 use crate::fleet::host::Host;
 use crate::fleet::{SECOND_US, Summary};
 use commands::facts::Scale;
+use replication::sync::{CopyName, Lasts};
 use runtime::control::{Durability, read_file, replace_file};
 use runtime::simulated::{Crash, Ending, HostId, World};
 use slot::slot_of;
@@ -433,7 +434,11 @@ impl Site {
             let node = &self.nodes[host].host;
             let members = self.records.iter().flat_map(|record| &record.members);
             let listed = members.filter(|it| it.node.to_string() == node.name).map(|it| it.copy);
-            self.ended_copies.extend(listed.chain(node.routing().and_then(|map| map.sync.copy)));
+            // A node that is about to stop, or has just started after that, acknowledges only what it has fsynced.
+            let stored = self.file(host, "nodes.conf.copy").and_then(|text| CopyName::parse(text.as_bytes()));
+            let lasting = stored.filter(|it| !matches!(it.lasts, Lasts::Written { .. })).map(|it| it.name);
+            let copies = listed.chain(node.routing().and_then(|map| map.sync.copy));
+            self.ended_copies.extend(copies.filter(|&copy| Some(copy) != lasting));
         }
         let node = &mut self.nodes[host];
         node.host.crash(&self.world, how);
