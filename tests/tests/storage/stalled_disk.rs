@@ -1,4 +1,4 @@
-//! As a rule a core writes the AOF and feeds the replicas by itself. Tests what happens if the disk or a replica stands still then.
+//! The only active core writes the AOF and feeds the replicas by itself. Tests what happens if the disk or a replica stands still then.
 
 use ringslot_tests::active_cores::await_active;
 use ringslot_tests::certificates::Authority;
@@ -75,8 +75,9 @@ impl Disk {
         (Disk(dir), server)
     }
 
-    /// Counts `busy` up until a core's write stalls. Returns the value whose reply is missing.
+    /// Counts `busy` up until a core's write stalls. Returns the value whose reply is missing. From now on, cores park and wake all the time.
     fn stall(&self, server: &Server, writer: &mut Client) -> i64 {
+        writer.call(&["DEBUG", "ACTIVE-CORES", "random"]).ok();
         fs::write(self.0.path().join("stall"), "").expect("our own directory");
         let is_stalled = || self.0.path().join("stalled").exists();
         let mut value = 0;
@@ -114,6 +115,7 @@ fn what_does_not_depend_on_a_stalled_write_goes_on() {
         wait_in_sync(&mut writer, &mut of_replica);
 
         let value = disk.stall(&server, &mut writer).to_string();
+        await_active(&mut reader, cores as u64);
         reader.send(&["GET", "busy"]).expect("it is taken");
         clients.extend((0..12).map(|_| server.client()));
         for client in &mut clients {
@@ -193,6 +195,7 @@ fn clients_that_would_move_and_a_replica_that_returns_do_not_wait_for_a_stalled_
         wait_in_sync(&mut writer, &mut of_replica);
 
         disk.stall(&server, &mut writer);
+        await_active(&mut clients[0], 2);
         for (number, client) in clients.iter_mut().enumerate() {
             // The two keys belong to different cores.
             (0..300).for_each(|_| assert_eq!(client.call(&["EXISTS", ["a", "b"][number / 8]]).integer(), 0));
@@ -217,7 +220,6 @@ fn only_reads_of_the_stalled_write_wait_after_cores_have_parked_or_woken() {
     let (mut writer, mut clients) = (server.client(), [(); 4].map(|()| server.client()));
     writer.call(&["MSET", "a", "1", "b", "2", "c", "3"]).ok();
     clients.iter_mut().for_each(|client| client.call(&["CLIENT", "TRACKING", "ON"]).ok());
-    writer.call(&["DEBUG", "ACTIVE-CORES", "random"]).ok();
     let value = disk.stall(&server, &mut writer).to_string();
     let readers = [1, 4, 1].map(|cores| {
         await_active(&mut clients[0], cores);
