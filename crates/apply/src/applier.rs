@@ -676,7 +676,7 @@ impl Applier {
         let _ = row.for_each_key(args, |at| slices |= 1 << self.slices.of(slot::slot_of(args.get(at))));
         match slices.count_ones() > 1 && row.joined.is_some() && row.is_write() && row.has_whole_groups(args)
         {
-            true => Place::Parts(row.key_range().step as u8),
+            true => Place::Parts(row.key_range().step),
             false => Place::Slices(slices.max(1)),
         }
     }
