@@ -378,6 +378,7 @@ impl App {
     }
 
     /// Brings a message to the mailbox of its receiver, if there is room.
+    #[expect(clippy::result_large_err, reason = "a box would be an allocation for each errand of a replica")]
     fn route_control(&self, message: ToControl) -> Result<(), ToControl> {
         let core = self.core.id();
         match (message, &self.bus) {
