@@ -159,9 +159,11 @@ impl Keyspace {
         })
     }
 
-    /// Returns up to how many bytes a key may be missing in [`Keyspace::biggest`], because the list is full of bigger ones.
+    /// Returns how many bytes, without compression, a key may have that is missing in [`Keyspace::biggest`] because the list is full.
+    /// No such key is expected to compress better than all listed ones.
     pub fn most_unlisted(&self) -> usize {
-        self.biggest.bound as usize
+        let unpacked = |big: BigKey<'_>| self.biggest.bound as usize * big.entry.plain_memory() / big.bytes;
+        self.biggest().map(unpacked).fold(self.biggest.bound as usize, usize::max)
     }
 
     /// Returns the bytes of the largest value that is no string, without compression and as far as it is listed.
