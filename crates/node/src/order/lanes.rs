@@ -133,10 +133,6 @@ impl Core {
             let lanes = lanes.extract_if(.., |lane| homes.of_slice(lane.slice) == core).collect();
             (core, Task::Lanes(Box::new(LanesOfCore { owner, ticket, lanes })))
         });
-        if canary::is_planted(canary::Bug::LanesRunApart) {
-            return shares
-                .for_each(|(core, task)| self.make_entry([(core, task), (owner, Task::Seal)].into_iter()));
-        }
         self.make_entry(shares.chain([(owner, Task::Seal)]));
     }
 

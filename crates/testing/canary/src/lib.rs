@@ -10,8 +10,6 @@ use std::cell::Cell;
 pub enum Bug {
     /// A core runs what has come before it has done its shares of earlier entries.
     ListensFirst,
-    /// The cores of a replica run the lanes of a window each by itself.
-    LanesRunApart,
     /// The log does not wait for a late command.
     LogPassesLateCommands,
     /// A sender takes the flag of a sleeping core down, and does not wake the core.
