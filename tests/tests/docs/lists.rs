@@ -72,7 +72,8 @@ mod peers {
     const DIRECTIVES: &str = include_str!("../../../docs/manual/directives.md");
 
     /// Directives of modules, and of later versions of Valkey, by the beginnings of their names.
-    const OF_OTHERS: [&str; 7] = ["bf-", "bf.", "cf-", "search-", "ts-", "hotkeys-", "tcp-keepalive-probes"];
+    const OF_OTHERS: [&str; 8] =
+        ["bf-", "bf.", "cf-", "search-", "ts-", "hotkeys-", "tcp-keepalive-probes", "repl-throttling-"];
 
     /// Returns the directives that neither Redis nor Valkey has, and the others.
     fn directives() -> (BTreeSet<String>, BTreeSet<String>) {
