@@ -197,6 +197,8 @@ pub enum ToBus {
     },
     /// The configuration has changed. The answer is [`ToAdmin::BusConfigApplied`] with this number.
     Config(u64, Arc<config::Config>),
+    /// The answer to [`ToAdmin::Membership`].
+    MembershipApplied,
     /// This message about users has to be sent to other nodes (`acl-cluster`).
     Users(ledger::Message<cluster::NodeId>),
     /// This message about directives and libraries has to be sent (`config-cluster`).

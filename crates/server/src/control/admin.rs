@@ -378,6 +378,9 @@ impl Admin {
         self.share_indexes(cx, indexes::Event::Place(membership)).await;
         self.note_membership(membership);
         self.note_place_for_settings(cx, membership).await;
+        if let Some(bus) = &self.bus {
+            let _ = bus.push(ToBus::MembershipApplied).await;
+        }
     }
 
     /// Tells the log and the service manager that clients are served, if the node has started and loaded its data.

@@ -21,6 +21,7 @@ mod holds;
 mod imports;
 mod keys;
 mod links;
+mod membership;
 mod messages;
 mod names;
 mod opener;
@@ -48,6 +49,7 @@ use config::Config;
 use holds::{Holds, Question};
 use keys::Purpose;
 use links::Link;
+use membership::{Told, membership_of};
 use messages::Arrived;
 use node::{FromControl, ToCluster};
 use opener::Opener;
@@ -156,14 +158,6 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
     Ok(Bus { first_routing, first_membership, _executor: executor, _lock: lock })
 }
 
-fn membership_of(cluster: &Cluster) -> Membership {
-    Membership {
-        knows_others: cluster.knows_others(),
-        has_slots: cluster.leads(),
-        may_change_data: cluster.may_change_data(),
-    }
-}
-
 /// Locks nodes.conf. Fails if another node has it locked: two nodes with one nodes.conf would destroy it. The locked
 /// file is another one beside it, because each save replaces nodes.conf itself.
 fn lock(file: &Path) -> Result<FileLock, Box<dyn Error>> {
@@ -244,6 +238,7 @@ struct Driver {
     next_inbound: u64,
     /// The version of the routing that each core uses.
     applied: Vec<u64>,
+    membership: Told,
     requests: Requests,
     part_links: Rc<PartLinks>,
     holds: Holds,
@@ -267,7 +262,6 @@ struct Driver {
 /// Handles events until the process ends.
 async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Output>), file: PathBuf) {
     let Parts { config, facts, cores, admin, mut inbox, sender, hub, lines, tls, listen, .. } = parts;
-    let mut membership = membership_of(&cluster);
     let opener = Opener::new(cx.clone(), sender.clone(), Arc::clone(&tls), Demands::of(&config));
     for address in listen {
         match cx.listen(address, ListenOptions::default()) {
@@ -283,6 +277,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
     let version = cluster.routing_version();
     let mut driver = Driver {
         applied: vec![version; cores.len()],
+        membership: Told::new(&cluster),
         cx,
         clock: Clock::default(),
         cluster,
@@ -336,7 +331,7 @@ async fn run(cx: Ctx, parts: Parts, (cluster, later): (Box<Cluster>, VecDeque<Ou
         driver.run_queued(busy_since_us + LONGEST_BUSY_US).await;
         driver.end_stream().await;
         driver.arrived.hand_over(&driver.cores);
-        driver.tell_membership(&mut membership);
+        driver.membership.tell(&driver.cluster, &driver.admin);
         driver.release_replies().await;
         driver.end_hand_over().await;
     }
@@ -349,14 +344,6 @@ async fn tick(cx: Ctx, events: Sender<ToBus>) {
 }
 
 impl Driver {
-    /// Tells the admin executor this node's place in its cluster, if that is not what it was `told` last.
-    fn tell_membership(&self, told: &mut Membership) {
-        let now = membership_of(&self.cluster);
-        if *told != now && self.admin.try_push(ToAdmin::Membership(now)).is_ok() {
-            *told = now;
-        }
-    }
-
     /// Hands a message about the user `default` to the admin executor. If it is dropped, the open node asks again.
     fn pass_lockdown(&self, node: cluster::NodeId, payload: Vec<u8>) {
         let (nodes, primaries) = self.cluster.count_members();
@@ -426,6 +413,7 @@ impl Driver {
                 self.config = config;
                 let _ = self.admin.push(ToAdmin::BusConfigApplied(number)).await;
             }
+            ToBus::MembershipApplied => self.membership.handle_applied(),
             ToBus::Core { message: ToCluster::Request(request), .. } => self.requests.queue(*request),
             ToBus::Core { core, message: ToCluster::RoutingApplied(version) } => {
                 self.applied[usize::from(core)] = version;

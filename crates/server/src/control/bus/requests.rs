@@ -7,7 +7,8 @@
 //! ```
 //!
 //! 1. A reply waits until the cores have applied the routing that the request has changed (rule R3), and until the
-//!    change is in nodes.conf. If the node has got slots, it also waits until the replicas know of them.
+//!    change is in nodes.conf. If the node has got slots, it also waits until the replicas know of them. If it is alone no longer,
+//!    it waits until the admin executor knows that: the client's next library or index belongs to the cluster.
 //! 2. Some requests need to know how many keys there are. The cores hold writes while they count, and until the change
 //!    of the request is in force: a key that is written meanwhile would be lost. Such requests run one after the other.
 //!    Other requests do not wait for them.
@@ -16,6 +17,7 @@
 
 use super::Driver;
 use super::holds::Question;
+use super::membership::membership_of;
 use crate::messages::{ForExports, Inbound};
 use commands::exec::{ExportOrder, ToCount};
 use commands::{ClusterExec, CommandError, Run, Table};
@@ -52,6 +54,8 @@ struct Waiting {
     after_promotion: bool,
     /// Whether the reply waits for a change of the record of sync commit, which may fail.
     after_record: bool,
+    /// Whether the reply waits until the admin executor knows the node's membership.
+    after_membership: bool,
     /// The name that has to be resolved, and the reply if it has no address.
     lookup: Option<(String, CommandError)>,
     core: u8,
@@ -131,6 +135,7 @@ impl Driver {
         let args = request.command.args(0);
         let claim_before = self.cluster.claim_version();
         let had_sync_request = self.cluster.has_sync_request();
+        let was_alone = membership_of(&self.cluster).is_alone();
         let mut exec = ClusterExec {
             cluster: &mut self.cluster,
             session: &request.session,
@@ -176,6 +181,7 @@ impl Driver {
             claim,
             after_promotion,
             after_record: !had_sync_request && self.cluster.has_sync_request(),
+            after_membership: was_alone && !membership_of(&self.cluster).is_alone(),
             lookup,
             core,
             conn: request.conn,
@@ -231,7 +237,9 @@ impl Driver {
             }
             let is_saved = waiting.save <= self.cluster.saved_version();
             let is_confirmed = waiting.claim <= self.cluster.confirmed_claim_version();
-            let is_due = !waiting.after_promotion && !waiting.after_record && waiting.lookup.is_none();
+            waiting.after_membership = waiting.after_membership && !self.membership.is_applied(&self.cluster);
+            let is_due = !(waiting.after_promotion || waiting.after_record || waiting.after_membership)
+                && waiting.lookup.is_none();
             match is_due && is_saved && is_confirmed && waiting.version <= applied {
                 true => {
                     let message = Inbound::Node(FromControl::Reply(waiting.conn, waiting.reply));
