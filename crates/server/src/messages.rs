@@ -83,13 +83,10 @@ pub enum ToAdmin {
     Membership(Membership),
     /// The node now follows the primary with this host and port, or none. The directive `replicaof` has to show it.
     Follows(Option<(String, u16)>),
-    /// The node has started.
-    Started {
-        /// The addresses at which the cores listen.
-        addresses: Addresses,
-        /// The service manager that has to be told when the node stops.
-        supervisor: Supervisor,
-    },
+    /// The cores are about to listen at these addresses. This comes before the first CONFIG SET, which may change their listeners.
+    Listens(Addresses),
+    /// The node has started. This service manager has to be told when it stops.
+    Started(Supervisor),
     /// Another node has sent this message about users (`acl-cluster`).
     Users(cluster::NodeId, Vec<u8>),
     /// Another node has sent this message about directives and libraries (`config-cluster`).

@@ -107,8 +107,9 @@ fn run(
     health::socket::start(&config, control.access())?;
     admin_port::start(control.access(), facts)?;
     let specs = loops.into_iter().zip(apps).map(|(config, app)| CoreSpec { config, app }).collect();
+    let _ = control.admin().try_push(ToAdmin::Listens(addresses));
     let plane = DataPlane::start(io.engine, specs)?;
-    let _ = control.admin().try_push(ToAdmin::Started { addresses, supervisor });
+    let _ = control.admin().try_push(ToAdmin::Started(supervisor));
     stop_on_signal(control.admin());
     // Without one of its cores, the node could not serve all of its slots.
     let failed =

@@ -129,8 +129,9 @@ struct Admin {
     bus: Option<Sender<ToBus>>,
     hub: Sender<ToHub>,
     tls: Arc<Tls>,
-    /// The addresses at which the cores listen. `None` until [`ToAdmin::Started`] tells them, and on simulated hosts.
+    /// The addresses at which the cores listen. `None` until [`ToAdmin::Listens`] tells them, and on simulated hosts.
     addresses: Option<Addresses>,
+    has_started: bool,
     /// The addresses at which they have listened, and which perhaps not all of them have left.
     former_addresses: Vec<SocketAddr>,
     /// Whether the stored data is being loaded.
@@ -192,6 +193,7 @@ async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
         hub: hub.0,
         tls: parts.tls,
         addresses: None,
+        has_started: false,
         former_addresses: Vec::new(),
         is_loading,
         supervisor: Supervisor::None,
@@ -254,8 +256,9 @@ async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
                 config.set_replicaof(primary.as_ref().map(|(host, port)| (host.as_str(), *port)));
                 admin.publish(config).await;
             }
-            ToAdmin::Started { addresses, supervisor } => {
-                (admin.addresses, admin.supervisor) = (Some(addresses), supervisor);
+            ToAdmin::Listens(addresses) => admin.addresses = Some(addresses),
+            ToAdmin::Started(supervisor) => {
+                (admin.has_started, admin.supervisor) = (true, supervisor);
                 admin.tell_if_ready();
             }
             ToAdmin::Lockdown(from, text) => admin.receive_lockdown(*from, &text).await,
@@ -385,7 +388,9 @@ impl Admin {
 
     /// Tells the log and the service manager that clients are served, if the node has started and loaded its data.
     fn tell_if_ready(&self) {
-        let Some(addresses) = self.addresses.as_ref().filter(|_| !self.is_loading) else { return };
+        let Some(addresses) = self.addresses.as_ref().filter(|_| self.has_started && !self.is_loading) else {
+            return;
+        };
         for (kind, addresses) in [("tcp", &addresses.plain), ("tls", &addresses.tls)] {
             if !addresses.is_empty() {
                 tracing::info!("Ready to accept connections {kind}");
