@@ -145,39 +145,29 @@ pub fn slots_at(core: u8, cores: u8) -> impl Iterator<Item = Slot> {
 }
 
 /// Returns the part of a key that is hashed: its tag if it has one, and otherwise the whole key.
-#[inline]
+#[inline(always)]
 pub fn hashed_part(key: &[u8]) -> &[u8] {
-    if !has_brace(key) {
-        return key;
-    }
-    match key.iter().position(|&byte| byte == b'{') {
-        Some(open) => tag_after(key, open),
-        None => key,
-    }
+    if has_brace(key) { tag_or_key(key) } else { key }
 }
 
-/// Returns whether there is a `{`; most keys have none. It reads eight bytes at a time, the last eight overlapping
-/// those before. That takes a third of the time of reading byte by byte.
-#[inline]
+/// Returns whether there is a `{`; most keys have none. It compares many bytes at a time, the last piece overlapping those before.
+#[inline(always)]
 fn has_brace(key: &[u8]) -> bool {
-    let Some(last) = key.last_chunk::<8>() else { return key.contains(&b'{') };
-    let mut found = braces(*last);
-    for eight in key.as_chunks::<8>().0 {
-        found |= braces(*eight);
+    fn is_in<const N: usize>(piece: &[u8; N]) -> bool {
+        piece.iter().fold(false, |found, &byte| found | (byte == b'{'))
     }
-    found != 0
+    if let Some(last) = key.last_chunk::<16>() {
+        is_in(last) || key.as_chunks::<16>().0.iter().any(is_in)
+    } else if let Some((first, last)) = key.first_chunk::<8>().zip(key.last_chunk::<8>()) {
+        is_in(first) | is_in(last)
+    } else {
+        key.contains(&b'{')
+    }
 }
 
-/// Returns a number other than 0 if one of the bytes is a `{`. The XOR makes such a byte zero. Subtracting one sets the
-/// top bit of a byte that did not have it only if the byte is zero, or after a borrow, which needs a zero byte, too.
-#[inline]
-fn braces(eight: [u8; 8]) -> u64 {
-    const ONES: u64 = 0x0101_0101_0101_0101;
-    let zeroed = u64::from_le_bytes(eight) ^ (ONES * b'{' as u64);
-    zeroed.wrapping_sub(ONES) & !zeroed & ONES << 7
-}
-
-fn tag_after(key: &[u8], open: usize) -> &[u8] {
+#[inline(never)]
+fn tag_or_key(key: &[u8]) -> &[u8] {
+    let Some(open) = key.iter().position(|&byte| byte == b'{') else { return key };
     let rest = &key[open + 1..];
     match rest.iter().position(|&byte| byte == b'}') {
         Some(close) if close > 0 => &rest[..close],
