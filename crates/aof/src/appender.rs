@@ -5,7 +5,7 @@
 //!        ^----------------------------------'-- an fsync fails, or other data is loaded --'
 //! ```
 //!
-//! 1. Everything that has come during one write is the next [`Batch`].
+//! 1. Everything that has come during one write is the next [`Batch`], unless frames are [staggered](Appender::stagger).
 //! 2. While the AOF begins, the manifest does not name its files, and an older AOF stays as it is. Nothing counts as
 //!    written or fsynced before the first base is complete.
 //! 3. If a write fails, it is tried again. After a failed fsync nobody knows what is on the disk, so the AOF begins anew. In
@@ -14,7 +14,7 @@
 //!    base, and they may not write if that fails.
 
 use crate::Rewrites;
-use crate::buffer::{Buffer, Record, leftovers};
+use crate::buffer::{Buffer, Record, STAGGERED_BODY, leftovers};
 use replication::{AofProgress, Appended, Durability, Position, ReplicationId};
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -206,7 +206,7 @@ impl Appender {
             Appended::Offset(offset) => {
                 if *stage == Stage::Complete && offset > buffer.passed.offset && !buffer.is_open {
                     buffer.end_body();
-                    buffer.add_at(offset, Record::Body(Vec::new(), offset));
+                    buffer.add_at(offset, Record::Body(Vec::new(), Position { offset, ..buffer.passed }));
                 }
             }
         }
@@ -298,6 +298,17 @@ impl Appender {
         self.sync_to = self.buffer.passed.offset;
     }
 
+    /// Sets whether much data is written in several batches. The clients of one then go on while the next is written, so that the
+    /// cores, the merge and the disk work at the same time. Otherwise all clients end up in one batch, and these three take turns.
+    pub fn stagger(&mut self, is_wanted: bool) {
+        self.buffer.is_staggered = is_wanted;
+    }
+
+    /// Returns whether frames are staggered, and as much waits, or is being written, as makes a batch.
+    pub fn has_staggered_batch(&self) -> bool {
+        self.buffer.is_staggered && self.queued() >= STAGGERED_BODY as u64
+    }
+
     /// Ends the AOF. Returns the files that were to be its base, and have to be deleted.
     pub fn end(self) -> impl Iterator<Item = PathBuf> {
         self.buffer.records.into_iter().filter_map(Record::into_file)
@@ -306,6 +317,15 @@ impl Appender {
     /// Returns what is to be written next. `syncs` says whether an fsync has to follow, and `is_synced` whether all that is
     /// in the files is fsynced.
     pub fn poll_batch(&mut self, syncs: bool, is_synced: bool) -> Option<Batch> {
+        let is_usual = self.is_complete() && self.fault.is_none() && !syncs && !self.is_syncing();
+        if let Some(&Record::Body(_, end)) = self.buffer.records.front()
+            && self.buffer.is_staggered
+            && is_usual
+        {
+            let (records, covered) =
+                (self.buffer.records.drain(..1).collect(), Covered { end, ..self.covered() });
+            return Some(Batch { records, covered, syncs: false, tells_of_sync: false });
+        }
         self.buffer.end_body();
         let covered = Covered { end: self.buffer.passed, ..self.covered() };
         if self.buffer.records.is_empty() {

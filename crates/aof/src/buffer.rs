@@ -9,12 +9,14 @@ use std::path::PathBuf;
 
 /// The largest body of a frame, about. The next frame begins at the end of a unit.
 const BODY: usize = 1 << 20;
+/// The smallest body that ends early while frames are staggered. To write it takes several times as long as to wake a thread.
+pub const STAGGERED_BODY: usize = 64 << 10;
 
 /// Something to do to the files, in order.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Record {
-    /// Whole units of the stream, and the offset after them.
-    Body(Vec<u8>, u64),
+    /// Whole units of the stream, and the point after them.
+    Body(Vec<u8>, Position),
     /// The history has another name from this offset on.
     History(ReplicationId, u64),
     /// A new increment begins, at this place of the stream.
@@ -56,6 +58,8 @@ pub struct Buffer {
     pub db: Option<u16>,
     /// How many bytes wait to be written.
     pub queued: u64,
+    /// Whether a body ends when it is as long as all that waits before it.
+    pub is_staggered: bool,
 }
 
 impl Buffer {
@@ -79,7 +83,8 @@ impl Buffer {
     /// Notes that the stream has whole units up to here. `db` is its database from here on.
     pub fn pass(&mut self, position: Position, db: Option<u16>) {
         (self.passed, self.db, self.is_open, self.passed_length) = (position, db, false, self.body.len());
-        if self.body.len() >= BODY {
+        let before = (self.queued as usize).saturating_sub(self.body.len());
+        if self.body.len() >= if self.is_staggered { before.clamp(STAGGERED_BODY, BODY) } else { BODY } {
             self.end_body();
         }
     }
@@ -92,7 +97,7 @@ impl Buffer {
             return;
         }
         let rest = self.body.split_off(whole);
-        self.records.push_back(Record::Body(std::mem::take(&mut self.body), self.passed.offset));
+        self.records.push_back(Record::Body(std::mem::take(&mut self.body), self.passed));
         (self.passed_length, self.last_length) = (0, whole);
         if !rest.is_empty() {
             self.add_to_body(&rest);
@@ -139,7 +144,7 @@ mod tests {
         buffer.pass(Position { number: 3, offset: 28 }, Some(3));
         buffer.end_body();
         let body = |record: &Record| match record {
-            Record::Body(bytes, offset) => (String::from_utf8_lossy(bytes).into_owned(), *offset),
+            Record::Body(bytes, end) => (String::from_utf8_lossy(bytes).into_owned(), end.offset),
             _ => panic!("only bodies were added"),
         };
         let select = |db: u16| format!("*2\r\n$6\r\nSELECT\r\n$1\r\n{db}\r\n");

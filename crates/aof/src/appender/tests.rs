@@ -158,7 +158,7 @@ fn the_buffer_of_a_failed_disk_is_bounded() {
 /// Returns the bodies of the next batch, with their offsets.
 fn bodies(aof: &mut Appender) -> Vec<(Vec<u8>, u64)> {
     let records = aof.poll_batch(false, true).map(|batch| batch.records).unwrap_or_default();
-    let body = |record| if let Record::Body(bytes, offset) = record { Some((bytes, offset)) } else { None };
+    let body = |record| if let Record::Body(bytes, end) = record { Some((bytes, end.offset)) } else { None };
     records.into_iter().filter_map(body).collect()
 }
 
@@ -226,6 +226,43 @@ fn a_new_history_is_named_between_its_frames() {
     assert!(!batch.is_plain());
     assert!(matches!(
         batch.records.make_contiguous(),
-        [Record::Body(_, 1), Record::History(_, 1), Record::Body(_, 2)]
+        [
+            Record::Body(_, Position { offset: 1, .. }),
+            Record::History(_, 1),
+            Record::Body(_, Position { offset: 2, .. })
+        ]
     ));
+}
+
+/// Returns a staggered AOF with twelve changes of half the smallest staggered body.
+fn staggered() -> Appender {
+    let (mut aof, bytes) = (Appender::complete(0), [b'x'; STAGGERED_BODY / 2]);
+    aof.stagger(true);
+    for number in 1..=12 {
+        aof.handle_stream(Appended::Bytes(&bytes));
+        aof.handle_stream(Appended::Whole(Position { number, offset: number * bytes.len() as u64 }, None));
+    }
+    aof
+}
+
+#[test]
+fn each_staggered_batch_is_as_long_as_those_before_it_and_covers_only_its_own_changes() {
+    let mut aof = staggered();
+    for written in [2, 4, 8, 12] {
+        assert!(aof.has_staggered_batch());
+        write(&mut aof, false);
+        assert_eq!(numbers(&aof), (written, 0));
+    }
+    assert!(aof.is_settled() && !aof.has_staggered_batch());
+}
+
+#[test]
+fn one_batch_takes_all_staggered_frames_for_an_fsync_and_after_a_fault() {
+    let mut aof = staggered();
+    write(&mut aof, true);
+    assert_eq!(numbers(&aof), (12, 12));
+    let mut aof = staggered();
+    fail_to_write(&mut aof);
+    assert!(write(&mut aof, false));
+    assert_eq!(numbers(&aof), (12, 0));
 }

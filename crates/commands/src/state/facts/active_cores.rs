@@ -28,6 +28,12 @@ impl ActiveCores {
         homes.unwrap_or_else(|| Homes::new(cores))
     }
 
+    /// Returns whether more than one is active, in a node with this number of cores.
+    pub fn are_several(&self, cores: u8) -> bool {
+        let homes = self.homes.lock().unwrap_or_else(PoisonError::into_inner);
+        homes.as_ref().map_or(cores > 1, |homes| !homes.are_all_at(0))
+    }
+
     /// Notes that slices have moved.
     pub fn set(&self, homes: Homes) {
         *self.homes.lock().unwrap_or_else(PoisonError::into_inner) = Some(homes);

@@ -212,6 +212,11 @@ impl Desk {
         written.note_pace(&mut self.lock().pace, mono_us());
     }
 
+    /// Returns whether no write of the last time was slow.
+    pub fn has_quick_writes(&self) -> bool {
+        self.lock().pace.is_quick(mono_us())
+    }
+
     /// Returns whether the cores are to do the fsyncs of `appendfsync always`.
     pub fn takes_fsyncs(&self) -> bool {
         self.has_offer.load(Ordering::Relaxed) && self.lock().pace.has_quick_fsyncs()

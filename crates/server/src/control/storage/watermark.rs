@@ -29,7 +29,8 @@ impl WatermarkFile {
             return None;
         }
         batch.records.iter().rev().find_map(|record| match record {
-            Record::Body(_, offset) | Record::History(_, offset) => Some(*offset),
+            Record::Body(_, end) => Some(end.offset),
+            Record::History(_, offset) => Some(*offset),
             _ => None,
         })
     }

@@ -121,7 +121,9 @@ impl Storage {
         // Whether changes come while a batch is written, so that the writer wants each result at once.
         let is_loaded = Cell::new(false);
         loop {
-            self.log.merge_waiting();
+            if !self.has_staggered_batch() {
+                self.log.merge_waiting();
+            }
             let next = self.next_batch(writer, &fsyncs, files.is_synced());
             if !matches!(next, Next::Write(_)) {
                 is_loaded.set(false);
@@ -276,6 +278,9 @@ impl Storage {
                 is_loaded.set(!self.log.is_writer_behind());
             }
             self.log.set_writer_busy(true);
+            if self.has_staggered_batch() {
+                self.log.merge_waiting();
+            }
         };
         self.write_worker.run_quietly(&self.env.cx, write, |done| done.is_released, wanted).await.ok()
     }
@@ -305,13 +310,31 @@ impl Storage {
 
     /// Takes what is to be written next. `beside` are the fsyncs beside the writer.
     fn next_batch(&self, writer: u64, beside: &Fsyncs, is_synced: bool) -> Next {
+        let staggers = self.gains_by_staggering();
         let Some(mut aof) = self.aof_of(writer) else { return Next::End };
         aof.steps += 1;
         let syncs = self.always_fsyncs() || aof.appender.is_syncing();
         if beside.has_result() || beside.is_running() && (syncs || aof.appender.changes_files()) {
             return Next::EndFsync;
         }
-        aof.appender.poll_batch(syncs, is_synced).map_or(Next::Rest, Next::Write)
+        let batch = aof.appender.poll_batch(syncs, is_synced);
+        // While this task rests, the desk may write, and it takes all at once.
+        aof.appender.stagger(staggers && batch.is_some());
+        batch.map_or(Next::Rest, Next::Write)
+    }
+
+    /// Returns whether the log is merged during a write, and not before it.
+    fn has_staggered_batch(&self) -> bool {
+        self.with_appender(|aof| aof.has_staggered_batch()) == Some(true)
+    }
+
+    /// Returns whether several cores wait for writes to a quick disk. On a slow one, each further batch would add its delay.
+    fn gains_by_staggering(&self) -> bool {
+        self.durability() == Durability::Written
+            && self.env.lines.replies_wait()
+            && !self.is_copy()
+            && self.env.node.active_cores.are_several(self.env.node.cores)
+            && self.log.desk().has_quick_writes()
     }
 
     /// Notes what was written, and what failed.
