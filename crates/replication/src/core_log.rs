@@ -255,9 +255,12 @@ impl CoreLog {
 
     /// Seals this core's part of an entry with commands into `part`, which is empty. If the commands come too late, the log waits for
     /// them even if they have only read: they may have seen a change with a higher number.
-    pub fn seal_part(&mut self, number: u64, part: &mut Sealed) {
+    ///
+    /// Returns a number that is not below that of any change on this core so far, or [`Shown::LATEST`] if one has no number yet.
+    pub fn seal_part(&mut self, number: u64, part: &mut Sealed) -> u64 {
         self.changed |= self.wanted;
         self.seal_in_order(number, part);
+        if self.changed || self.in_transaction { Shown::LATEST } else { self.last.max(self.floor) }
     }
 
     /// Seals the number of one of this core's entries to which no other core adds a part.
@@ -376,5 +379,18 @@ mod tests {
         let counts = |sealed: Sealed| (sealed.number, sealed.late, sealed.completes);
         let sealed: Vec<_> = std::iter::from_fn(|| log.poll_sealed()).map(counts).collect();
         assert_eq!(sealed, [(5, 2, 0), (7, 0, 1), (8, 0, 1)]);
+    }
+
+    #[test]
+    fn a_part_tells_the_number_of_its_changes_only_if_they_have_one() {
+        let mut log = CoreLog { wanted: true, ..CoreLog::default() };
+        let mut seal = |floor, number| {
+            log.raise(floor);
+            log.append(0, |_| 1);
+            log.seal_part(number, &mut Sealed::default())
+        };
+        assert_eq!([seal(0, 5), seal(7, 6), seal(7, 8)], [5, Shown::LATEST, 8]);
+        log.begin_transaction();
+        assert_eq!(log.seal_part(9, &mut Sealed::default()), Shown::LATEST);
     }
 }

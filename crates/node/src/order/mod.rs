@@ -30,7 +30,7 @@ use crate::order::share::{Commands, Piece, Posted, Share, Task};
 use crate::waits::Wait;
 use crate::waits::locks::{Admits, Delayed, Waiter};
 use commands::joined::join;
-use commands::{Later, Session};
+use commands::{Later, Run, Session};
 use cross_core::order::Place;
 use engine::Found;
 use engine::{Caller, How, KeysAre, Outcome, Request};
@@ -231,6 +231,8 @@ impl Core {
         let mut behind = commands.pieces.first().map(Piece::found);
         // The length of the replies from which on the reads of the present client are put off.
         let mut puts_off_from = usize::MAX;
+        // A script may also publish, or run a library that another core has just loaded.
+        let mut shows_only_keys = true;
         for i in 0..count {
             if let Some(section) = commands.sections.get(next).filter(|section| section.first == i) {
                 commands.apply(section, &mut guest);
@@ -246,6 +248,7 @@ impl Core {
             let piece = &pieces[i];
             let found =
                 std::mem::replace(&mut behind, pieces.get(i + 1).map(Piece::found)).expect("it has a piece");
+            shows_only_keys &= found.row.is_some_and(|(_, row)| matches!(row.run, Run::Keys(_)));
             // Another client's command is measured apart.
             let is_last = sections.get(next).map_or(count, |section| section.first) == i + 1;
             let goes_with_next = !is_last && self.engine.goes_with(&found, behind.as_ref());
@@ -278,7 +281,13 @@ impl Core {
         self.engine.log.set_tag(0);
         self.order.keep_guest(guest);
         match commands.seals {
-            true => self.engine.log.seal_part(place.number(), commands.part.get_or_insert_default()),
+            true => {
+                let last = self.engine.log.seal_part(place.number(), commands.part.get_or_insert_default());
+                // The replies need not wait for the entries that other cores have made meanwhile.
+                for (_, shown) in commands.shown.iter_mut().filter(|_| shows_only_keys) {
+                    shown.number = shown.number.min(last);
+                }
+            }
             // Reads may have removed expired keys.
             false => self.engine.log.drop_tags(),
         }
