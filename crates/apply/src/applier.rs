@@ -22,20 +22,22 @@
 //! Not here: the link, its offsets in the primary's count, and acknowledgements (the shell's hub).
 
 mod deletions;
-mod only_keys;
+mod excerpt;
+mod marks;
 mod schedule;
 mod window;
 
 use self::deletions::Deletions;
-use self::only_keys::OnlyKeys;
+use self::excerpt::{Excerpt, Source};
+use self::marks::Marks;
 use self::schedule::Schedule;
-use self::window::{Closed, Window};
+use self::window::{Closed, Part, Window};
 use acl::{Name, Renames};
 use commands::facts::ActiveCores;
 pub use commands::problems::{Problem, Problems};
 use commands::table::{Flags, ScriptCall, Trait};
 use commands::{Command, Product, Run, StreamErrors, Table};
-use node::{Errand, Lane, Ran, Source};
+use node::{Errand, Ran};
 use resp::{Args, Limits, OwnedBatch, Partial, ProtocolError, State};
 use slot::{Homes, SlotSet};
 use std::collections::VecDeque;
@@ -133,6 +135,7 @@ pub struct Applier {
     apart: u64,
     chunk_apart: u64,
     chunk: resp::Batch,
+    marks: Marks,
     /// The next command of the chunk, and how long the chunk is.
     next: usize,
     chunk_end: usize,
@@ -168,10 +171,14 @@ pub struct Applier {
 impl Applier {
     /// Returns an applier for a stream that goes on at `offset`, in `db`.
     pub fn new(rules: Rules, offset: u64, db: u16) -> Applier {
+        Applier::with_readers(rules, offset, db, true)
+    }
+
+    fn with_readers(rules: Rules, offset: u64, db: u16, has_readers: bool) -> Applier {
         Applier {
             rules,
             renames: Arc::default(),
-            has_readers: true,
+            has_readers,
             has_further: false,
             imported: None,
             product: Product::Ringslot,
@@ -184,6 +191,7 @@ impl Applier {
             apart: 0,
             chunk_apart: 0,
             chunk: resp::Batch::new(),
+            marks: Marks::new(),
             next: 0,
             chunk_end: 0,
             base: offset,
@@ -194,7 +202,7 @@ impl Applier {
             slices: Homes::new(rules.cores),
             active_cores: Arc::default(),
             moves: 0,
-            window: Window::new(Homes::new(rules.cores), rules.cores),
+            window: Window::new(Homes::new(rules.cores), rules.cores, has_readers),
             window_bytes: 0,
             window_left: 0,
             window_end: Source { db, offset },
@@ -208,7 +216,7 @@ impl Applier {
 
     /// Returns an applier for commands that a node has stored, from the beginning of a file on. No client reads meanwhile.
     pub fn of_stored(rules: Rules) -> Applier {
-        Applier { has_readers: false, ..Applier::new(rules, 0, 0) }
+        Applier::with_readers(rules, 0, 0, false)
     }
 
     /// Returns an applier for the link of an import of these slots, whose keys no client sees. A document or a sketch comes as one
@@ -288,10 +296,7 @@ impl Applier {
     pub fn handle_ran(&mut self, ran: Ran) -> Result<(), ProtocolError> {
         let Some(offsets) = self.schedule.handle_ran(ran.ticket) else { return Ok(()) };
         self.note_errors(&ran.errors, &offsets);
-        for lane in ran.lanes {
-            self.note_errors(&lane.errors, &lane.offsets);
-            self.window.reuse(lane);
-        }
+        self.window.reuse(ran.commands);
         self.advance()
     }
 
@@ -375,6 +380,7 @@ impl Applier {
         }
         self.next = 0;
         self.chunk.clear();
+        self.marks.clear();
         if self.big.is_some() || self.malformed.is_some() {
             return false;
         }
@@ -399,7 +405,9 @@ impl Applier {
     fn gather(&mut self) -> bool {
         let (moves, cores) = (self.active_cores.changes(), self.rules.cores);
         if moves != self.moves && self.window.is_empty() {
-            (self.moves, self.window) = (moves, Window::new(self.active_cores.homes(cores), cores));
+            (self.moves, self.window) =
+                (moves, Window::new(self.active_cores.homes(cores), cores, self.has_readers));
+            self.marks.clear();
         }
         while self.stop.is_none() && (self.next < self.chunk.len() || self.parse()) {
             let (chunk, buffer) = (std::mem::take(&mut self.chunk), std::mem::take(&mut self.buffer));
@@ -416,7 +424,7 @@ impl Applier {
     fn gather_from(&mut self, chunk: &resp::Batch, bytes: &[u8]) -> bool {
         let most = if self.imported.is_some() { IMPORT_WINDOW } else { WINDOW };
         loop {
-            self.take_ordinary(chunk, bytes, most);
+            self.take_marked(chunk, bytes, most);
             if self.window_bytes >= most || self.window.is_full() {
                 return true;
             }
@@ -446,27 +454,19 @@ impl Applier {
         }
     }
 
-    /// Takes the next commands of a chunk as long as nothing but the slice of their only key has to be decided, and the window has less
-    /// than `most` bytes. That is most of a stream, and all of it passes this one thread.
-    fn take_ordinary(&mut self, chunk: &resp::Batch, bytes: &[u8], most: usize) {
-        let frames = &chunk.commands()[self.next..];
+    /// Takes the next commands and transactions of a chunk as long as they have marks, and the window has less than `most` bytes.
+    fn take_marked(&mut self, chunk: &resp::Batch, bytes: &[u8], most: usize) {
+        let Applier { window, marks, slices, next, db, base, .. } = self;
         let is_usual = !self.is_in_unit && self.imported.is_none() && self.chunk_apart == 0;
-        let Some(first) = frames.first().filter(|_| is_usual && self.db < self.rules.databases) else {
+        let Some(first) = chunk.commands().get(*next).filter(|_| is_usual && *db < self.rules.databases)
+        else {
             return;
         };
         let limit = bytes.len().min(first.start as usize + most.saturating_sub(self.window_bytes));
-        let (has_one_lane, mut keys, mut taken) = (self.window.has_one_lane(), OnlyKeys::default(), 0);
-        for frame in frames {
-            let args = chunk.args(bytes, self.next + taken);
-            let is_open = (frame.start as usize) < limit && !self.window.is_full();
-            let Some(key) = keys.of(args).filter(|_| is_open) else { break };
-            let lane = if has_one_lane { 0 } else { self.slices.of(slot::slot_of(key)) };
-            let source = Source { db: self.db, offset: self.base + u64::from(frame.start) };
-            self.window.push(lane, source, args, limit - frame.start as usize);
-            taken += 1;
-        }
-        if let Some(last) = frames[..taken].last() {
-            self.next += taken;
+        let marks = marks.of(chunk, bytes, (!window.has_one_core()).then_some(slices));
+        let end = window.push_marked(Source { db: *db, offset: *base }, (chunk, bytes), marks, *next, limit);
+        if let Some(last) = chunk.commands()[*next..end].last() {
+            self.next = end;
             self.window_bytes += (last.end - first.start) as usize;
             self.window_end = Source { db: self.db, offset: self.base + u64::from(last.end) };
         }
@@ -527,9 +527,7 @@ impl Applier {
         let takes_long = row.is_some_and(Command::takes_steps) && args.sent_len() >= IN_STEPS;
         let is_apart = matches!(place, Place::Everywhere)
             || takes_long && self.has_readers && !self.window.has_one_lane();
-        if is_apart && !self.window.is_empty()
-            || self.needs_all_keys(place) && self.window.take_all_keys(self.has_readers).is_none()
-        {
+        if is_apart && !self.window.is_empty() || self.needs_all_keys(place) && !self.window.take_all_keys() {
             return Taken::No;
         }
         self.push(source, place, args);
@@ -576,12 +574,10 @@ impl Applier {
         let places = || self.unit.places.iter().map(|(_, place)| *place);
         let is_everywhere = places().any(|place| matches!(place, Place::Everywhere));
         let needs_all_keys = is_everywhere || places().any(|place| self.needs_all_keys(place));
-        if is_everywhere && !self.window.is_empty()
-            || needs_all_keys && self.window.take_all_keys(self.has_readers).is_none()
-        {
+        if is_everywhere && !self.window.is_empty() || needs_all_keys && !self.window.take_all_keys() {
             return Taken::No;
         }
-        self.window.begin_transaction();
+        self.window.note_transaction();
         let mut unit = std::mem::take(&mut self.unit);
         for (at, &(source, place)) in unit.places.iter().enumerate() {
             self.push(source, place, unit.commands.args(at));
@@ -683,21 +679,17 @@ impl Applier {
 
     /// Ends the window, and plans its errands.
     fn close_window(&mut self) {
-        let Closed { lanes, messages, is_alone, has_transactions } = self.window.close();
-        if self.has_readers && lanes.len() > 1 {
-            let owner = self.window.holder_of(lanes[0].slice);
-            self.plan(owner, Errand { lanes, ..Errand::default() }, Vec::new());
-        } else {
-            for Lane { slice, commands, offsets, first_db: db, .. } in lanes {
-                // An atomic errand locks the slots that it names, and cannot ask for further keys in its middle.
-                let alone = is_alone || has_transactions && self.has_further && needs_further_keys(&commands);
-                // Nothing comes between the commands of an errand that has all keys.
-                let errand =
-                    Errand { db, commands, atomic: has_transactions && !alone, alone, ..Errand::default() };
-                self.plan(self.window.holder_of(slice), errand, offsets);
-            }
+        let Closed { parts, messages, is_alone, has_transactions } = self.window.close();
+        for Part { slice, excerpt: Excerpt { commands, offsets, first_db: db, .. }, lanes } in parts {
+            // An atomic errand locks the slots that it names, and cannot ask for further keys in its middle.
+            let may_need_further = has_transactions && self.has_further && lanes.is_empty();
+            let alone = is_alone || may_need_further && needs_further_keys(&commands);
+            // Nothing comes between the commands of an errand that has all keys.
+            let atomic = has_transactions && !alone;
+            let errand = Errand { db, commands, lanes, atomic, alone, ..Errand::default() };
+            self.plan(self.window.holder_of(slice), errand, offsets);
         }
-        if let Some(Lane { commands, offsets, first_db: db, .. }) = messages {
+        if let Some(Excerpt { commands, offsets, first_db: db, .. }) = messages {
             self.schedule.push_barrier();
             self.plan(0, Errand { db, commands, ..Errand::default() }, offsets);
         }

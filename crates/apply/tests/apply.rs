@@ -3,7 +3,7 @@
 use crate::harness::{Node, key_of};
 use apply::applier::{Applier, Rules, Step};
 use commands::facts::ActiveCores;
-use node::{FromControl, Lane, Ran, Random, ToControl, ToReplication};
+use node::{FromControl, Ran, Random, ToControl, ToReplication};
 use slot::Homes;
 use std::sync::Arc;
 
@@ -145,7 +145,7 @@ fn pass_errands(applier: &mut Applier) -> Vec<(u8, usize)> {
         applier.handle_ran(Ran { ticket: errand.ticket, ..Ran::default() }).expect("well formed");
         match errand.lanes.is_empty() {
             true => vec![(core, errand.commands.len())],
-            false => errand.lanes.iter().map(|lane| (lane.slice, lane.commands.len())).collect(),
+            false => errand.lanes.iter().map(|lane| (lane.slice, lane.picks.len())).collect(),
         }
     };
     steps.into_iter().flat_map(pass).collect()
@@ -347,9 +347,7 @@ fn a_message_comes_when_the_writes_before_it_are_made() {
     applier.handle_bytes(&stream).expect("well formed");
     let Some(Step::Run(core, errand)) = applier.poll_step() else { panic!("the writes are due") };
     assert!(applier.poll_step().is_none() && errand.lanes.len() == 2, "one lane for each core: {errand:?}");
-    for Lane { commands, .. } in &errand.lanes {
-        assert!((0..commands.len()).all(|at| commands.args(at).get(0) == b"SET"), "{errand:?}");
-    }
+    assert!((0..errand.commands.len()).all(|at| errand.commands.args(at).get(0) == b"SET"), "{errand:?}");
     node.control(core, FromControl::Run(Box::new(errand)));
     for (_, told) in std::mem::take(&mut node.told) {
         if let ToControl::Replication(ToReplication::Ran(ran)) = told {

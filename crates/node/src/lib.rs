@@ -61,7 +61,7 @@ pub use crate::output::{Output, Replies};
 pub use crate::pushes::Post;
 pub use crate::relocation::{Newcomer, Relocation};
 pub use crate::replication::errand::{Errand, Ran};
-pub use crate::replication::lane::{Lane, Source};
+pub use crate::replication::lane::{Lane, Pick};
 pub use crate::replication::loading::{
     KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING,
 };

@@ -14,6 +14,7 @@ use crate::loans::mixed::Mixed;
 use crate::order::share::Commands;
 use crate::parking::{Instruction, MovingSlices, Progress};
 use crate::relocation::{MoveMessage, Newcomer};
+use crate::replication::errand::Ran;
 use crate::replication::lane::Lane;
 use crate::replication::own_keys::OwnKey;
 use crate::tours::all_keys::Running;
@@ -50,8 +51,8 @@ pub enum Message {
     Answered(Box<Commands>),
     /// Answer, to the owner of the entry with this number: the log of your share, which has late commands.
     Part(Box<(u32, Sealed)>),
-    /// Answer, to the owner of a window, with the ticket of its errand: all commands of this lane have run.
-    LaneRan(Box<(u64, Lane)>),
+    /// Answer, to the owner of a window: all commands of a lane have run.
+    LaneRan(Box<Ran>),
     /// Answer, to the runner: your loan.
     Lent(Box<Lent>),
     /// Answer, to the home core: slots that were lent.
@@ -276,7 +277,7 @@ pub enum Work {
     Migrate(Box<Moving>),
     /// All cores have told their part of its reply, which waits for what the control plane knows.
     Gathered(Box<Gathered>),
-    /// The batch is an errand whose commands are in these lanes.
+    /// The batch is an errand whose commands run in these lanes.
     Lanes(Vec<Lane>),
 }
 

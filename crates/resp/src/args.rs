@@ -237,6 +237,27 @@ impl OwnedBatch {
         });
     }
 
+    /// Appends neighbouring commands of a batch that was parsed from this buffer. There has to be one at least.
+    pub fn push_all(&mut self, batch: &Batch, buffer: &[u8], commands: Range<usize>) {
+        let frames = &batch.frames[commands.clone()];
+        let (head, last) = (frames[0], frames[frames.len() - 1]);
+        let (bytes, at) = (&buffer[head.start as usize..last.end as usize], self.bytes.len());
+        if !batch.bigs.is_empty() || !batch.unescaped.is_empty() || at + bytes.len() > crate::MAX_OFFSET {
+            return commands.for_each(|command| self.push(batch.args(buffer, command)));
+        }
+        let shift = (at as u32).wrapping_sub(head.start);
+        let args_shift = (self.batch.args.len() as u32).wrapping_sub(head.first_arg);
+        self.bytes.extend_from_slice(bytes);
+        let args = &batch.args[head.first_arg as usize..(last.first_arg + last.argc) as usize];
+        self.batch.args.extend(args.iter().map(|arg| Arg { start: arg.start.wrapping_add(shift), ..*arg }));
+        self.batch.frames.extend(frames.iter().map(|frame| CommandFrame {
+            start: frame.start.wrapping_add(shift),
+            end: frame.end.wrapping_add(shift),
+            first_arg: frame.first_arg.wrapping_add(args_shift),
+            argc: frame.argc,
+        }));
+    }
+
     #[inline(never)]
     fn push_apart(&mut self, args: Args<'_>) {
         self.push_some(args, 0..args.len());
@@ -304,7 +325,9 @@ impl OwnedBatch {
     fn push_args<'a>(&mut self, args: impl Iterator<Item = (&'a [u8], Option<Arc<Vec<u8>>>)>) {
         let (start, first_arg) = (self.bytes.len(), self.batch.args.len());
         for (bytes, shared) in args {
-            let arg = match shared {
+            // A transaction of the primary's stream can have more bytes than an offset can name.
+            let is_beyond = self.bytes.len() + bytes.len() > crate::MAX_OFFSET;
+            let arg = match shared.or_else(|| is_beyond.then(|| Arc::new(bytes.to_vec()))) {
                 Some(value) => {
                     self.batch.bigs.push(value);
                     Arg::big(self.batch.bigs.len() - 1)
@@ -312,10 +335,6 @@ impl OwnedBatch {
                 None => {
                     let at = self.bytes.len();
                     self.bytes.extend_from_slice(bytes);
-                    assert!(
-                        self.bytes.len() <= crate::MAX_OFFSET,
-                        "commands kept for later outgrow an offset"
-                    );
                     Arg::in_buffer(at, bytes.len())
                 }
             };
@@ -492,6 +511,22 @@ mod tests {
             }
         }
         assert_eq!(words(batch.args(buffer, 2)), [b"SET".to_vec(), b"b A".to_vec(), b"c".to_vec()]);
+    }
+
+    #[test]
+    fn neighbouring_commands_are_appended_together() {
+        let arrays = "*1\r\n$4\r\nPING\r\n*2\r\n$3\r\nGET\r\n$1\r\na\r\n\r\nDEL b c\r\n";
+        for buffer in [arrays.to_owned(), format!("{arrays}SET \"\\x41\" d\r\n")].map(String::into_bytes) {
+            let mut batch = Batch::new();
+            parse(&buffer, &mut Partial::default(), &Limits::default(), 64, &mut batch).unwrap();
+            let mut owned = OwnedBatch::of(&["ECHO", "first"]);
+            owned.push_all(&batch, &buffer, 1..batch.len());
+            owned.push_all(&batch, &buffer, 0..1);
+            assert_eq!(owned.len(), batch.len() + 1);
+            for (at, command) in (1..).zip((1..batch.len()).chain([0])) {
+                assert!(owned.args(at).iter().eq(batch.args(&buffer, command)), "{:?}", owned.args(at));
+            }
+        }
     }
 
     #[test]

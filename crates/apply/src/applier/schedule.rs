@@ -7,7 +7,8 @@
 //! Nothing behind a barrier is handed out before all errands in front of it have ended.
 
 use super::Step;
-use node::{Errand, Source};
+use super::excerpt::Source;
+use node::Errand;
 use std::collections::VecDeque;
 
 enum Planned {

@@ -401,7 +401,7 @@ impl Core {
             Message::Done(batch) => self.batch_is_home(batch),
             Message::Answered(commands) => self.share_answered(from, commands),
             Message::Part(part) => self.part_has_come(part.0, part.1),
-            Message::LaneRan(ran) => self.lane_has_run(ran.0, ran.1),
+            Message::LaneRan(ran) => self.lane_has_run(*ran),
             Message::Lent(lent) => self.borrow(from, *lent),
             Message::Return(returned) => self.take_back(*returned),
             Message::Closed(closed) => self.closed_for_tour(*closed),

@@ -21,20 +21,26 @@ use crate::message::{Batch, Message};
 use crate::order::prefetch;
 use crate::order::share::Task;
 use crate::replication::errand::{Ran, note_failure, stream_session};
-use crate::replication::lane::Lane;
+use crate::replication::lane::{Lane, Pick};
 use crate::waits::locks::{Delayed, Waiter};
 use crate::waits::{Queue, Wait};
-use commands::Session;
+use commands::{Session, StreamErrors};
 use engine::{Found, How};
-use resp::Reply;
+use resp::{Args, OwnedBatch, Reply};
 use slot::{Slot, SlotSet};
 use smallvec::SmallVec;
 use std::collections::{HashMap, VecDeque};
+use std::iter::repeat_n;
+use std::sync::Arc;
 
 /// The lanes of one core in a window.
 pub struct LanesOfCore {
     owner: u8,
     ticket: u64,
+    /// The commands of all lanes. The lane that ends last has the only reference.
+    commands: Arc<OwnedBatch>,
+    /// The errand's rules for errors.
+    errors: StreamErrors,
     lanes: Vec<Lane>,
 }
 
@@ -42,12 +48,12 @@ pub struct LanesOfCore {
 struct Running {
     owner: u8,
     ticket: u64,
-    lane: Lane,
+    commands: Arc<OwnedBatch>,
     session: Session,
     /// The replies, which nobody gets.
     reply: Reply,
-    /// The late commands that have not run, each with its database.
-    late: VecDeque<(usize, u16)>,
+    /// The late commands that have not run.
+    late: VecDeque<Pick>,
     /// Their slots. `None` if no command is late.
     slots: Option<Box<SlotSet>>,
     /// Whether these slots are locked, or will be when the lane goes on.
@@ -59,26 +65,25 @@ impl Running {
         self.session.stream.as_ref().is_some_and(|errors| errors.stops && errors.count > 0)
     }
 
-    /// Calls `each` with the slot of each key of a command.
-    fn for_each_slot(lane: &Lane, command: usize, mut each: impl FnMut(Slot)) {
-        let args = lane.commands.args(command);
-        if let Some((_, row)) = crate::table().find(args) {
-            let _ = row.for_each_key(args, |at| each(slot::slot_of(args.get(at))));
-        }
-    }
-
     /// Returns whether a command has a slot of a late one.
-    fn is_behind_late(&self, command: usize) -> bool {
+    fn is_behind_late(&self, pick: Pick) -> bool {
         let Some(slots) = &self.slots else { return false };
         let mut is_behind = false;
-        Running::for_each_slot(&self.lane, command, |slot| is_behind |= slots.contains(slot));
+        for_each_slot(self.commands.args(pick.command as usize), |slot| is_behind |= slots.contains(slot));
         is_behind
     }
 
-    fn add_late(&mut self, command: usize, db: u16) {
-        self.late.push_back((command, db));
+    fn add_late(&mut self, pick: Pick) {
+        self.late.push_back(pick);
         let slots = self.slots.get_or_insert_default();
-        Running::for_each_slot(&self.lane, command, |slot| _ = slots.insert(slot));
+        for_each_slot(self.commands.args(pick.command as usize), |slot| _ = slots.insert(slot));
+    }
+}
+
+/// Calls `each` with the slot of each key of a command.
+fn for_each_slot(args: Args<'_>, mut each: impl FnMut(Slot)) {
+    if let Some((_, row)) = crate::table().find(args) {
+        let _ = row.for_each_key(args, |at| each(slot::slot_of(args.get(at))));
     }
 }
 
@@ -107,11 +112,12 @@ impl Windows {
         self.late.contains_key(&number)
     }
 
-    /// Takes a lane back. Returns the result of its window, if it is the last one.
-    fn handle_ran(&mut self, ticket: u64, lane: Lane) -> Option<Ran> {
-        let at = self.out.iter().position(|(ran, _)| ran.ticket == ticket).expect("its window is out");
+    /// Takes the result of a lane. Returns that of its window, if it is the last one.
+    fn handle_ran(&mut self, of_lane: Ran) -> Option<Ran> {
+        let at =
+            self.out.iter().position(|(ran, _)| ran.ticket == of_lane.ticket).expect("its window is out");
         let (ran, missing) = &mut self.out[at];
-        ran.lanes.push(lane);
+        ran.add(of_lane);
         *missing -= 1;
         (*missing == 0).then(|| self.out.swap_remove(at).0)
     }
@@ -125,51 +131,56 @@ impl Core {
         }
         let (owner, ticket) = (self.id, batch.conn.errand().expect("only an errand has lanes"));
         let mut lanes = batch.take_lanes();
-        let ran = Ran { ticket, lanes: Vec::with_capacity(lanes.len()), ..Ran::default() };
-        self.order.windows.out.push((ran, lanes.len()));
+        self.order.windows.out.push((Ran { ticket, ..Ran::default() }, lanes.len()));
+        let errors = *batch.session.stream.expect("it is the session of a stream");
         let homes = self.homes.clone();
-        let cores = lanes.iter().fold(0, |cores, lane| cores | 1 << homes.of_slice(lane.slice));
-        let shares = slot::ones(cores).map(|core| {
+        let cores = lanes.iter().fold(0_u64, |cores, lane| cores | 1 << homes.of_slice(lane.slice));
+        let commands = repeat_n(Arc::new(batch.commands), cores.count_ones() as usize);
+        let shares = slot::ones(cores).zip(commands).map(|(core, commands)| {
             let lanes = lanes.extract_if(.., |lane| homes.of_slice(lane.slice) == core).collect();
-            (core, Task::Lanes(Box::new(LanesOfCore { owner, ticket, lanes })))
+            (
+                core,
+                Task::Lanes(Box::new(LanesOfCore { owner, ticket, commands, errors: errors.clone(), lanes })),
+            )
         });
         self.make_entry(shares.chain([(owner, Task::Seal)]));
     }
 
     /// Runs this core's lanes at the place of their entry.
-    pub(crate) fn run_lanes(&mut self, LanesOfCore { owner, ticket, lanes }: LanesOfCore) {
-        for mut lane in lanes {
-            let session = stream_session(lane.first_db, std::mem::take(&mut lane.errors));
+    pub(crate) fn run_lanes(&mut self, LanesOfCore { owner, ticket, commands, errors, lanes }: LanesOfCore) {
+        for (commands, lane) in repeat_n(commands, lanes.len()).zip(lanes) {
+            let session = stream_session(0, errors.clone());
             let (reply, late) = (Reply::new(session.protocol), VecDeque::new());
             let mut running =
-                Running { owner, ticket, lane, session, reply, late, slots: None, has_locks: false };
-            self.run_in_place(&mut running);
+                Running { owner, ticket, commands, session, reply, late, slots: None, has_locks: false };
+            self.run_in_place(&mut running, &lane.picks);
             self.lock_for_late(running);
         }
     }
 
     /// Runs all commands of a lane that are not late.
-    fn run_in_place(&mut self, running: &mut Running) {
-        let (count, is_calm) = (running.lane.commands.len(), self.is_calm());
+    fn run_in_place(&mut self, running: &mut Running, picks: &[Pick]) {
+        let is_calm = self.is_calm();
         self.engine.totals_mut().commands_from_cores +=
-            if running.owner == self.id { 0 } else { count as u64 };
+            if running.owner == self.id { 0 } else { picks.len() as u64 };
         self.engine.begin_measuring();
-        for first in (0..count).step_by(prefetch::TOGETHER) {
-            let commands = first..count.min(first + prefetch::TOGETHER);
-            let all: SmallVec<Found, { prefetch::TOGETHER }> =
-                commands.map(|at| self.engine.find(running.lane.commands.args(at))).collect();
-            prefetch::first_keys(&self.engine.keyspace, running.session.db, &all);
-            for (at, found) in all.iter().enumerate() {
+        for picks in picks.chunks(prefetch::TOGETHER) {
+            let find = |pick: &Pick| self.engine.find(running.commands.args(pick.command as usize));
+            let all: SmallVec<Found, { prefetch::TOGETHER }> = picks.iter().map(find).collect();
+            prefetch::first_keys(&self.engine.keyspace, picks[0].db, &all);
+            for (at, (found, &pick)) in all.iter().zip(picks).enumerate() {
                 if running.has_stopped() {
                     break;
                 }
-                let (command, goes_with_next) = (first + at, self.engine.goes_with(found, all.get(at + 1)));
-                let plan = match running.is_behind_late(command) {
+                running.session.db = pick.db;
+                let args = running.commands.args(pick.command as usize);
+                let goes_with_next = self.engine.goes_with(found, all.get(at + 1));
+                let plan = match running.is_behind_late(pick) {
                     true => Plan::Detour(Detour::Lock),
-                    false => self.plan(&running.session, running.lane.commands.args(command), found, is_calm),
+                    false => self.plan(&running.session, args, found, is_calm),
                 };
-                if self.run_of_lane(running, command, found, plan, goes_with_next).is_err() {
-                    running.add_late(command, running.session.db);
+                if self.run_of_lane(running, pick, found, plan, goes_with_next).is_err() {
+                    running.add_late(pick);
                 }
             }
         }
@@ -179,17 +190,17 @@ impl Core {
     #[inline(always)]
     fn run_of_lane(
         &mut self,
-        Running { lane, session, reply, .. }: &mut Running,
-        command: usize,
+        Running { commands, session, reply, .. }: &mut Running,
+        pick: Pick,
         found: &Found,
         plan: Plan,
         goes_with_next: bool,
     ) -> Result<(), Detour> {
-        let (args, is_counted) = (lane.commands.args(command), lane.is_further_part(command));
-        let how = How { at_once: true, is_counted, goes_with_next, ..How::default() };
+        let args = commands.args(pick.command as usize);
+        let how = How { at_once: true, is_counted: pick.is_further_part, goes_with_next, ..How::default() };
         let outcome = self.carry_out(plan, (session, reply), args, found, how)?;
         assert!(outcome.is_answered(), "a command of the stream neither blocks nor takes steps here");
-        note_failure(session, command, || args);
+        note_failure(session, pick.command as usize, || args);
         Ok(())
     }
 
@@ -221,16 +232,16 @@ impl Core {
     /// Runs the late commands of a lane that has their slots, up to a busy key.
     fn run_late(&mut self, number: u64, mut running: Running) {
         self.engine.begin_measuring();
-        while let Some(&(command, db)) = running.late.front().filter(|_| !running.has_stopped()) {
-            running.session.db = db;
-            let args = running.lane.commands.args(command);
+        while let Some(&pick) = running.late.front().filter(|_| !running.has_stopped()) {
+            running.session.db = pick.db;
+            let args = running.commands.args(pick.command as usize);
             let found = self.engine.find(args);
             let row = found.row.expect("a late command has keys");
             if self.engine.snapshots.is_open() {
                 self.preparation().prepare_request(&running.session, row.1, args, Locked::Slots);
             }
             let plan = self.planner(true).plan(row, &running.session, args, found.slot());
-            match self.run_of_lane(&mut running, command, &found, plan, false) {
+            match self.run_of_lane(&mut running, pick, &found, plan, false) {
                 Ok(()) => drop(running.late.pop_front()),
                 Err(Detour::Wait(Wait::BusyKey(db, key))) => {
                     return self.await_key(number, running, db, &key);
@@ -252,18 +263,20 @@ impl Core {
         self.order.windows.late.insert(number, running);
     }
 
-    fn end_lane(&mut self, Running { owner, ticket, mut lane, session, .. }: Running) {
-        lane.errors = *session.stream.expect("it is the session of a stream");
-        lane.commands.take_bigs().into_iter().for_each(|big| self.engine.keyspace.discard_buffer(big));
+    fn end_lane(&mut self, Running { owner, ticket, commands, session, .. }: Running) {
+        let errors = *session.stream.expect("it is the session of a stream");
+        let mut commands = Arc::into_inner(commands).unwrap_or_default();
+        commands.take_bigs().into_iter().for_each(|big| self.engine.keyspace.discard_buffer(big));
+        let ran = Ran { ticket, errors, commands };
         match owner == self.id {
-            true => self.lane_has_run(ticket, lane),
-            false => self.outbox.send(owner, Message::LaneRan(Box::new((ticket, lane)))),
+            true => self.lane_has_run(ran),
+            false => self.outbox.send(owner, Message::LaneRan(Box::new(ran))),
         }
     }
 
-    /// A lane of this core's window has come back.
-    pub(crate) fn lane_has_run(&mut self, ticket: u64, lane: Lane) {
-        if let Some(ran) = self.order.windows.handle_ran(ticket, lane) {
+    /// A lane of this core's window has ended.
+    pub(crate) fn lane_has_run(&mut self, of_lane: Ran) {
+        if let Some(ran) = self.order.windows.handle_ran(of_lane) {
             self.outbox.tell(ToReplication::Ran(ran));
         }
     }

@@ -30,7 +30,7 @@ pub struct Errand {
     pub db: u16,
     /// The commands.
     pub commands: OwnedBatch,
-    /// Commands for several slices, in place of `commands`. They take effect at one moment.
+    /// Which of them are for which slice, if they run side by side. They take effect at one moment.
     pub lanes: Vec<Lane>,
     /// Whether nobody may see some of them done and others not.
     pub atomic: bool,
@@ -51,8 +51,8 @@ pub struct Ran {
     pub ticket: u64,
     /// Commands that were answered with an error.
     pub errors: StreamErrors,
-    /// Its lanes, each with the errors of its own commands.
-    pub lanes: Vec<Lane>,
+    /// The commands of an errand with lanes, for their memory.
+    pub commands: OwnedBatch,
 }
 
 /// Returns the session in which commands of a stream run.
@@ -90,14 +90,11 @@ impl Batch {
         matches!(self.work.as_deref(), Some(Work::Lanes(_)))
     }
 
-    /// Takes the lanes of an errand that has some. Each gets the errand's rules for errors.
+    /// Takes the lanes of an errand that has some.
     pub(crate) fn take_lanes(&mut self) -> Vec<Lane> {
-        let (Some(Work::Lanes(mut lanes)), Some(rules)) =
-            (self.work.take().map(|work| *work), &self.session.stream)
-        else {
+        let Some(Work::Lanes(lanes)) = self.work.take().map(|work| *work) else {
             unreachable!("it has lanes")
         };
-        lanes.iter_mut().for_each(|lane| lane.errors.clone_from(rules));
         lanes
     }
 }
@@ -151,7 +148,20 @@ impl Ran {
         Ran {
             ticket,
             errors: batch.session.stream.map(|errors| *errors).unwrap_or_default(),
-            lanes: Vec::new(),
+            commands: OwnedBatch::new(),
+        }
+    }
+
+    /// Adds the result of another lane of the same errand. The first error is that of the earliest command.
+    pub(crate) fn add(&mut self, Ran { errors, commands, .. }: Ran) {
+        let count = self.errors.count + errors.count;
+        let place = |errors: &StreamErrors| errors.command.map_or(usize::MAX, |(index, _)| index);
+        if place(&errors) < place(&self.errors) {
+            self.errors = errors;
+        }
+        self.errors.count = count;
+        if commands.memory() > 0 {
+            self.commands = commands;
         }
     }
 }
