@@ -29,8 +29,8 @@ use std::time::Duration;
 
 /// How long small changes are collected before they are written together, unless replies wait for them.
 const COLLECTED: Duration = Duration::from_millis(5);
-/// The same on a replica, which gets from its primary what its AOF lacks after a crash.
-const COLLECTED_ON_REPLICA: Duration = Duration::from_millis(20);
+/// The same on a replica, which gets from its primary what its AOF lacks after a crash. Each write wakes three times.
+const COLLECTED_ON_REPLICA: Duration = Duration::from_millis(100);
 /// The pause after a write that failed.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -150,7 +150,7 @@ impl Storage {
                     let of_core;
                     (files, of_core) = self.rest(files, &fsyncs).await;
                     let Some(written) = of_core else {
-                        self.collect_changes().await;
+                        self.collect_changes(&fsyncs, &files).await;
                         continue;
                     };
                     let held_replies = lines.held_replies();
@@ -181,7 +181,7 @@ impl Storage {
                         self.await_clients(wait, released_us).await;
                         group.end_wait(wait, lines.held_replies());
                     }
-                    self.collect_changes().await;
+                    self.collect_changes(&fsyncs, &files).await;
                 }
                 Outcome::Failed => self.refuse_writes(writer).await,
                 Outcome::Changed => {
@@ -293,14 +293,28 @@ impl Storage {
         }
     }
 
-    /// Waits for more changes to write, unless somebody waits for them or there are many already.
-    async fn collect_changes(&self) {
-        let is_urgent = self.with_appender(|aof| aof.is_urgent()).unwrap_or(true);
-        if !is_urgent && !self.always_fsyncs() && !self.env.lines.replies_wait() && self.held().is_none() {
-            self.log.set_writer_busy(true);
-            let is_replica = self.replication.get().has_primary();
-            self.env.cx.sleep(if is_replica { COLLECTED_ON_REPLICA } else { COLLECTED }).await;
+    /// Waits for more changes to write, until somebody waits for them, there are many, or an fsync begins or ends.
+    async fn collect_changes(&self, fsyncs: &Fsyncs, files: &AofFiles) {
+        let may_wait = || {
+            self.with_appender(|aof| aof.is_urgent()) == Some(false)
+                && !(self.always_fsyncs() || self.env.lines.replies_wait() || fsyncs.has_result())
+                && !self.is_behind()
+                && self.held().is_none()
+        };
+        if !may_wait() {
+            return;
         }
+        self.log.set_writer_busy(true);
+        let longest = if self.replication.get().has_primary() { COLLECTED_ON_REPLICA } else { COLLECTED };
+        let is_due = async {
+            while may_wait() {
+                self.to_write.changed().await;
+            }
+        };
+        self.env
+            .cx
+            .timeout(self.until_fsync(fsyncs, files).map_or(longest, |left| left.min(longest)), is_due)
+            .await;
     }
 
     /// Returns whether an fsync follows each write.
