@@ -276,7 +276,12 @@ async fn run(cx: Ctx, parts: Parts, lockdown: Option<lockdown::Guard>) {
                 admin.share_indexes(&cx, indexes::Event::Message(from, text)).await
             }
             ToAdmin::IndexesChanged(error) => admin.share_indexes(&cx, indexes::Event::Ended(error)).await,
-            ToAdmin::Membership(membership) => admin.note_place(&cx, membership).await,
+            ToAdmin::Membership(membership) => {
+                admin.note_place(&cx, membership).await;
+                if let Some(bus) = &admin.bus {
+                    let _ = bus.push(ToBus::MembershipApplied).await;
+                }
+            }
             ToAdmin::Restored => {
                 admin.is_loading = false;
                 admin.lockdown.iter_mut().for_each(|it| it.state.handle_loaded());
@@ -381,9 +386,6 @@ impl Admin {
         self.share_indexes(cx, indexes::Event::Place(membership)).await;
         self.note_membership(membership);
         self.note_place_for_settings(cx, membership).await;
-        if let Some(bus) = &self.bus {
-            let _ = bus.push(ToBus::MembershipApplied).await;
-        }
     }
 
     /// Tells the log and the service manager that clients are served, if the node has started and loaded its data.
