@@ -86,9 +86,10 @@ impl Engine {
         found: &Found,
     ) {
         let (_, row) = found.row.expect("a planned command has a row");
+        let may_cross = self.settings.cross_slot || self.facts.routing.is_none();
         let has_one_slot = matches!(row.run, Run::Keys(_))
             && row.reach.is_none()
-            && (!self.settings.cross_slot || row.is_single_key(args) && row.further.is_none());
+            && (!may_cross || row.is_single_key(args) && row.further.is_none());
         let changed = match found.slot().filter(|_| has_one_slot) {
             Some(slot) => Changed::Slot(slot),
             None if row.has(Trait::Publishes) => Changed::NoKey,

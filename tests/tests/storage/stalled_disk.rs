@@ -77,13 +77,18 @@ impl Disk {
 
     /// Counts `busy` up until a core's write stalls. Returns the value whose reply is missing. From now on, cores park and wake all the time.
     fn stall(&self, server: &Server, writer: &mut Client) -> i64 {
+        self.stall_by(&["SET"], server, writer)
+    }
+
+    /// Does the same with a command that has these words in front of `busy` and its value.
+    fn stall_by(&self, words: &[&str], server: &Server, writer: &mut Client) -> i64 {
         writer.call(&["DEBUG", "ACTIVE-CORES", "random"]).ok();
         fs::write(self.0.path().join("stall"), "").expect("our own directory");
         let is_stalled = || self.0.path().join("stalled").exists();
         let mut value = 0;
         wait::until_ok("a core writes", PATIENCE, || {
             value += 1;
-            writer.send(&["SET", "busy", &value.to_string()]).expect("it is taken");
+            writer.send(&[words, &["busy", &value.to_string()]].concat()).expect("it is taken");
             let is_written = || {
                 fs::read_dir(server.dir().join("appendonlydir")).expect("an AOF").any(|file| {
                     let bytes = fs::read(file.expect("a file").path()).unwrap_or_default();
@@ -233,6 +238,24 @@ fn only_reads_of_the_stalled_write_wait_after_cores_have_parked_or_woken() {
     });
     disk.resume();
     assert!(readers.into_iter().all(|mut reader| reader.try_read().expect("a reply").text() == value));
+}
+
+#[test]
+fn a_read_waits_also_if_the_stalled_key_is_not_the_first_of_a_command() {
+    for (write, read) in
+        [(&["SET"][..], &["MGET", "a", "busy"][..]), (&["MSET", "a", "1"], &["MGET", "busy"])]
+    {
+        let (disk, server) = Disk::start(Setup::subject(1));
+        let (mut writer, mut reader, mut other) = (server.client(), server.client(), server.client());
+        let value = disk.stall_by(write, &server, &mut writer).to_string();
+        reader.send(read).expect("it is taken");
+        (0..3).for_each(|_| assert_eq!(other.call(&["PING"]).text(), "PONG"));
+        let mut reader = reader.with_deadline(Duration::from_millis(1));
+        assert!(reader.try_read().is_err(), "{read:?} has shown a write that is not in the file");
+        disk.resume();
+        let values = reader.with_deadline(PATIENCE).try_read().expect("a reply");
+        assert_eq!(values.items().last().expect("a value").text(), value);
+    }
 }
 
 #[test]
