@@ -348,7 +348,7 @@ pub enum LinkEvent {
 /// Whether a node is a part of a cluster yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
-    /// Whether it knows another node, or is meeting one.
+    /// Whether it knows another node. One that it is still meeting does not count.
     pub knows_others: bool,
     /// Whether it is a primary with slots.
     pub has_slots: bool,

@@ -7,7 +7,7 @@ use crate::wire::protocols::ModuleMessage;
 use crate::{ClusterState, LinkId, NodeId};
 
 impl Cluster {
-    /// Whether this node knows another node, or is meeting one.
+    /// Whether this node knows another node. One that it is still meeting does not count.
     pub fn knows_others(&self) -> bool {
         self.others().next().is_some()
     }

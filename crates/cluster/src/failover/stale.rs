@@ -74,7 +74,10 @@ impl StaleReplicas {
                 let has_gone_back = self.missed.get(&node.id).is_some_and(|&missed| missed > leader.offset);
                 let has_other_history = node.replica_of() != Some(primary) || has_gone_back;
                 let offset = if has_other_history { u64::MAX } else { leader.offset };
-                cx.todo.save |= self.missed.insert(node.id, offset) != Some(offset);
+                let before = self.missed.insert(node.id, offset);
+                cx.todo.save |= before != Some(offset);
+                // The offset rises with each heartbeat, but any one above the replica's makes it stale.
+                cx.todo.lasting |= (before.unwrap_or(0)..offset).contains(&node.offset);
             }
         }
     }

@@ -9,7 +9,7 @@
 //! 1. Such a replica stands for election like any other, and tells its true offset. So the primary tells all nodes, once a second.
 //! 2. The primary names each of its replicas that tells no history and may be short of the offset. One that follows reaches it at once.
 //! 3. A node forgets the offset when the replica's primary has answered for some node timeouts without naming it.
-//! 4. The offsets are in nodes.conf, as `stopped1 <replica>:<offset>`.
+//! 4. The offsets are in nodes.conf, as `stopped1 <replica>:<offset>`. They are fsynced, because a power cut may hit primary and voters at once.
 
 use crate::NodeId;
 use crate::membership::nodes::{Node, NodeKey};
@@ -74,8 +74,9 @@ impl StoppedReplicas {
     pub fn receive(&mut self, cx: &mut Step<'_>, sender: NodeKey, message: StoppedMessage) {
         let StoppedMessage { replica, offset } = message;
         if cx.nodes.find(&replica).is_some_and(|key| cx.nodes[key].replica_of() == Some(sender)) {
-            cx.todo.save |=
-                self.needs.insert(replica, (offset, 0)).is_none_or(|(before, _)| before != offset);
+            let is_new = self.needs.insert(replica, (offset, 0)).is_none_or(|(before, _)| before != offset);
+            cx.todo.save |= is_new;
+            cx.todo.lasting |= is_new;
         }
     }
 
