@@ -73,6 +73,12 @@ impl Arg {
     }
 }
 
+/// Returns whether an argument is not in the buffer. The batch does not tell: an empty quoted one adds nothing to `unescaped`.
+#[inline]
+fn any_lies_apart(args: &[Arg]) -> bool {
+    args.iter().fold(0, |bits, arg| bits | arg.len) & KIND != 0
+}
+
 impl fmt::Debug for Arg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.kind() {
@@ -217,10 +223,9 @@ impl OwnedBatch {
     /// Appends a command. Big values are shared, and everything else is copied: in one piece, if all arguments are in their buffer.
     #[inline(always)]
     pub fn push(&mut self, args: Args<'_>) {
-        let Args { buffer, args: all, batch } = args;
+        let Args { buffer, args: all, .. } = args;
         let (from, to, at) = (all[0].range().start, all[all.len() - 1].range().end, self.bytes.len());
-        let may_lie_apart = !batch.bigs.is_empty() || !batch.unescaped.is_empty();
-        if may_lie_apart && all.iter().any(|arg| arg.kind() != 0) || at + to - from > crate::MAX_OFFSET {
+        if any_lies_apart(all) || at + to - from > crate::MAX_OFFSET {
             return self.push_apart(args);
         }
         self.bytes.extend_from_slice(&buffer[from..to]);
@@ -242,13 +247,13 @@ impl OwnedBatch {
         let frames = &batch.frames[commands.clone()];
         let (head, last) = (frames[0], frames[frames.len() - 1]);
         let (bytes, at) = (&buffer[head.start as usize..last.end as usize], self.bytes.len());
-        if !batch.bigs.is_empty() || !batch.unescaped.is_empty() || at + bytes.len() > crate::MAX_OFFSET {
+        let args = &batch.args[head.first_arg as usize..(last.first_arg + last.argc) as usize];
+        if any_lies_apart(args) || at + bytes.len() > crate::MAX_OFFSET {
             return commands.for_each(|command| self.push(batch.args(buffer, command)));
         }
         let shift = (at as u32).wrapping_sub(head.start);
         let args_shift = (self.batch.args.len() as u32).wrapping_sub(head.first_arg);
         self.bytes.extend_from_slice(bytes);
-        let args = &batch.args[head.first_arg as usize..(last.first_arg + last.argc) as usize];
         self.batch.args.extend(args.iter().map(|arg| Arg { start: arg.start.wrapping_add(shift), ..*arg }));
         self.batch.frames.extend(frames.iter().map(|frame| CommandFrame {
             start: frame.start.wrapping_add(shift),
@@ -527,6 +532,16 @@ mod tests {
                 assert!(owned.args(at).iter().eq(batch.args(&buffer, command)), "{:?}", owned.args(at));
             }
         }
+    }
+
+    #[test]
+    fn empty_quoted_arguments_are_appended() {
+        let (buffer, mut batch, mut owned) =
+            (b"\r\nSET \"\" ''\r\n", Batch::new(), OwnedBatch::of(&["PING"]));
+        parse(buffer, &mut Partial::default(), &Limits::default(), 64, &mut batch).unwrap();
+        owned.push(batch.args(buffer, 0));
+        owned.push_all(&batch, buffer, 0..1);
+        assert!((1..3).all(|at| owned.args(at).iter().eq([&b"SET"[..], b"", b""])), "{owned:?}");
     }
 
     #[test]
