@@ -7,8 +7,8 @@
 //! ```
 //!
 //! 1. A reply waits until the cores have applied the routing that the request has changed (rule R3), and until the
-//!    change is in nodes.conf. If the node has got slots, it also waits until the replicas know of them. If it is alone no longer,
-//!    it waits until the admin executor knows that: the client's next library or index belongs to the cluster.
+//!    change is in nodes.conf. If the node has got slots, the reply also waits until the replicas know of them. If the request gives
+//!    a lone node its first slots, the reply waits for the admin executor: the client's next library or index belongs to the cluster.
 //! 2. Some requests need to know how many keys there are. The cores hold writes while they count, and until the change
 //!    of the request is in force: a key that is written meanwhile would be lost. Such requests run one after the other.
 //!    Other requests do not wait for them.
