@@ -2,7 +2,7 @@
 //!
 //! `benches/run` builds and starts this program, and `docs/manual/performance.md` holds the current figures. Each subcommand
 //! is a file in `measurements`. Servers and simple clients are those of the black-box suites (`ringslot_tests`), so a server
-//! that fails ends the program with a panic that shows its log. Micro benches of inner loops live beside their crates.
+//! that fails ends the program with a panic that shows its log.
 
 mod alone;
 mod chart;
