@@ -95,7 +95,7 @@ COMPRESSED_TESTS := commands:: data::
 SUDO ?=
 # A copy of the folder test/dumps of https://github.com/redis/librdb, for `make test-samples`.
 RINGSLOT_RDB_SAMPLES ?=
-# A folder with recorded answers to queries, for `make test-recorded`. crates/search/tests/recorded.rs describes its files.
+# A folder with recorded answers to queries, for `make test-recorded`. crates/values/search/tests/recorded.rs describes its files.
 RINGSLOT_SEARCH_SAMPLES ?=
 # The seed of the random cases in `make test`. It is fixed, so that a failure belongs to the change.
 export PROPTEST_RNG_SEED ?= 1
@@ -156,9 +156,7 @@ FUZZ_TARGETS := $(notdir $(basename $(wildcard tests/fuzz/fuzz_targets/*.rs)))
 EXAMPLES := $(filter-out connection,$(sort $(notdir $(basename $(wildcard examples/python/*.py)))))
 
 # The arguments of cargo for the tests that CRATE and SUITE choose, and the filters of their names. The simulator is in `test-long`.
-FORMER_NAMES := archive=native-snapshot audit=history-check baton=cross-core order=cross-core transfer=apply
-FOLDER := $(or $(patsubst $(CRATE)=%,%,$(filter $(CRATE)=%,$(FORMER_NAMES))),$(CRATE))
-MANIFEST := $(firstword $(wildcard crates/testing/$(FOLDER)/Cargo.toml) crates/$(FOLDER)/Cargo.toml)
+MANIFEST := $(or $(wildcard crates/*/$(CRATE)/Cargo.toml),$(if $(CRATE),$(error There is no crate $(CRATE) in crates/)))
 TESTS := $(if $(CRATE),--manifest-path $(MANIFEST) --tests,--workspace --exclude ringslot-sim $(if $(SUITE),--test suites,--tests))
 FILTERS := $(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY))
 IS_PART := $(CRATE)$(SUITE)$(ONLY)
@@ -462,8 +460,8 @@ cargo-fuzz: compiler c++
 
 # Miri runs what is pure: the keyspace's tables, records and memory, the rings between cores, the stand-in of a core, and the buffers that the
 # kernel reads and writes, with a test in the kernel's place. It has no io_uring, no sockets and no C code: what is left
-# of `unsafe` are the calls of Lua (crates/script) and of AWS-LC (crates/tls), the vector loops of crates/datatypes, single
-# system calls (crates/runtime) and the hand-over to mimalloc.
+# of `unsafe` are the calls of Lua (crates/core/script) and of AWS-LC (crates/protocols/tls), the vector loops of crates/values/datatypes, single
+# system calls (crates/program/runtime) and the hand-over to mimalloc.
 .PHONY: miri
 miri: compiler ## Look for undefined behaviour in unsafe code; half an hour
 	@scripts/install/miri.sh

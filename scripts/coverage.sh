@@ -15,7 +15,7 @@ for argument; do
     build+=("$argument")
 done
 for crate in "${crates[@]}"; do
-    [ -d "crates/$crate/src" ] || { echo "There is no crate $crate in crates/." >&2; exit 1; }
+    compgen -G "crates/*/$crate/src" >/dev/null || { echo "There is no crate $crate in crates/." >&2; exit 1; }
 done
 
 # The dependencies are those of `make test`, and are not built again. The instrumented server does not replace the usual one.

@@ -138,7 +138,7 @@ class Source:
 
 
 def read_crate(crate: str) -> dict[Path, Source]:
-    sources = [Source(path) for path in sorted(Path("crates", crate, "src").rglob("*.rs"))]
+    sources = [Source(path) for path in sorted(Path("crates").glob(f"*/{crate}/src/**/*.rs"))]
     tests = {path for source in sources for path in source.test_modules()}
     return {source.path.resolve(): source for source in sources if tests.isdisjoint([source.path, *source.path.parents])}
 

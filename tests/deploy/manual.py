@@ -63,7 +63,7 @@ def block(page: str, text: str, **variables: str) -> str:
 @cache
 def directives() -> set[str]:
     """Returns the words with which a line of a configuration file can begin."""
-    table = (SOURCE / "crates/config/src/table.rs").read_text()
+    table = (SOURCE / "crates/protocols/config/src/table.rs").read_text()
     return set(re.findall(r'=>[\s{]*\w+\(\s*"([\w.-]+)"', table)) | {"user", "include", "rename-command", "sentinel"}
 
 

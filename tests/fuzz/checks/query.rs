@@ -4,7 +4,7 @@
 //! document, `s` FT.SEARCH, `a` FT.AGGREGATE, `y` FT.HYBRID, `p` the bytes of a part. Nothing may panic, a definition has to come back from its
 //! arguments, and a search has to give the same in one step on one index as in many steps on three.
 
-#[path = "../../../crates/search/tests/support/mod.rs"]
+#[path = "../../../crates/values/search/tests/support/mod.rs"]
 mod support;
 
 use resp::Protocol;

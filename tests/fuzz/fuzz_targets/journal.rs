@@ -4,7 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[path = "../../../crates/aof/tests/support/mod.rs"]
+#[path = "../../../crates/files/aof/tests/support/mod.rs"]
 mod support;
 
 fuzz_target!(|input: &[u8]| support::check(input));

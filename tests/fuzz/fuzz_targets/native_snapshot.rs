@@ -4,7 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[path = "../../../crates/native-snapshot/tests/support/mod.rs"]
+#[path = "../../../crates/files/native-snapshot/tests/support/mod.rs"]
 mod support;
 
 fuzz_target!(|input: &[u8]| {

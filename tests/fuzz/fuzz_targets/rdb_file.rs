@@ -5,7 +5,7 @@
 use libfuzzer_sys::fuzz_target;
 
 #[allow(dead_code)]
-#[path = "../../../crates/rdb/tests/support/mod.rs"]
+#[path = "../../../crates/files/rdb/tests/support/mod.rs"]
 mod support;
 
 fuzz_target!(|input: &[u8]| support::file::check(input));

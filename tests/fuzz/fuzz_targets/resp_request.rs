@@ -5,7 +5,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[path = "../../../crates/resp/tests/support/mod.rs"]
+#[path = "../../../crates/base/resp/tests/support/mod.rs"]
 mod support;
 
 fuzz_target!(|input: &[u8]| support::check_all_ways(input));

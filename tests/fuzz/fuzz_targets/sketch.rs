@@ -4,7 +4,7 @@
 
 use libfuzzer_sys::fuzz_target;
 
-#[path = "../../../crates/sketches/tests/sketches/support.rs"]
+#[path = "../../../crates/values/sketches/tests/sketches/support.rs"]
 mod support;
 
 fuzz_target!(|input: &[u8]| {

@@ -17,27 +17,27 @@ mod bus_secret;
 mod config_file;
 #[path = "../checks/confined.rs"]
 mod confined;
-#[path = "../../../crates/rdb/tests/support/mod.rs"]
+#[path = "../../../crates/files/rdb/tests/support/mod.rs"]
 mod dump_payload;
 #[path = "../checks/http_request.rs"]
 mod http_request;
-#[path = "../../../crates/aof/tests/support/mod.rs"]
+#[path = "../../../crates/files/aof/tests/support/mod.rs"]
 mod journal;
 #[path = "../checks/json.rs"]
 mod json;
-#[path = "../../../crates/native-snapshot/tests/support/mod.rs"]
+#[path = "../../../crates/files/native-snapshot/tests/support/mod.rs"]
 mod native_snapshot;
 #[path = "../checks/query.rs"]
 mod query;
 #[path = "../checks/relay.rs"]
 mod relay;
-#[path = "../../../crates/resp/tests/support/mod.rs"]
+#[path = "../../../crates/base/resp/tests/support/mod.rs"]
 mod resp_request;
 #[path = "../checks/script.rs"]
 mod scripts;
 #[path = "../checks/series.rs"]
 mod series;
-#[path = "../../../crates/sketches/tests/sketches/support.rs"]
+#[path = "../../../crates/values/sketches/tests/sketches/support.rs"]
 mod sketch;
 #[path = "../checks/vector_set.rs"]
 mod vector_set;

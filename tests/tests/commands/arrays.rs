@@ -194,8 +194,8 @@ fn replies_without_strings_obey_the_limit_of_buffers() {
 #[test]
 fn stored_files_in_our_own_formats_are_read_as_ever() {
     let files: [&[u8]; 2] = [
-        include_bytes!("../../../crates/native-snapshot/tests/data/array.ringslot"),
-        include_bytes!("../../../crates/rdb/tests/data/array_for_valkey.rdb"),
+        include_bytes!("../../../crates/files/native-snapshot/tests/data/array.ringslot"),
+        include_bytes!("../../../crates/files/rdb/tests/data/array_for_valkey.rdb"),
     ];
     for file in files {
         let stopped = Setup::subject(1).start().stop();

@@ -1,6 +1,6 @@
 //! Compares a list of commands and their keyspace events with the reference.
 //!
-//! The list is `crates/commands/tests/cases/events.txt`, which describes its form. The crate `commands` compares its
+//! The list is `crates/core/commands/tests/cases/events.txt`, which describes its form. The crate `commands` compares its
 //! handlers with the same list.
 
 use ringslot_tests::client::Client;
@@ -51,7 +51,7 @@ fn the_reference_notifies_as_listed() {
     client.call(&["DEBUG", "SET-ACTIVE-EXPIRE", "0"]).ok();
     subscriber.call(&["PSUBSCRIBE", "__keyevent@*"]);
     let (mut compared, mut wrong) = (0, String::new());
-    for line in include_str!("../../../crates/commands/tests/cases/events.txt").lines() {
+    for line in include_str!("../../../crates/core/commands/tests/cases/events.txt").lines() {
         if let Some(ms) = line.strip_prefix("sleep ") {
             std::thread::sleep(Duration::from_millis(ms.parse().expect("milliseconds")));
         }

@@ -145,8 +145,8 @@ fn the_lines_of_modules_are_taken_and_written_back() {
 #[test]
 fn stored_files_are_read_as_ever() {
     let files: [&[u8]; 2] = [
-        include_bytes!("../../../crates/native-snapshot/tests/data/version_3.ringslot"),
-        include_bytes!("../../../crates/rdb/tests/data/extensions.rdb"),
+        include_bytes!("../../../crates/files/native-snapshot/tests/data/version_3.ringslot"),
+        include_bytes!("../../../crates/files/rdb/tests/data/extensions.rdb"),
     ];
     for file in files {
         let stopped = Setup::subject(3).start().stop();

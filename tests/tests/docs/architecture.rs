@@ -7,7 +7,7 @@
 //!                            no command is called missing that docs/manual/commands.md lists as built
 //!     docs/README.md         names every page
 //!     test files             cargo builds and runs each of them
-//!     crates/commands        its folders import each other without a cycle, and never through the root of the crate
+//!     crates/core/commands        its folders import each other without a cycle, and never through the root of the crate
 //!
 //! The manifests are parsed as simple text, because they use a simple format. `compatibility.rs` compares the list of
 //! commands with the server.
@@ -34,9 +34,11 @@ fn read(path: &Path) -> String {
 
 /// Returns the path of each crate's Cargo.toml, by the name of its folder.
 fn crates() -> BTreeMap<String, PathBuf> {
-    ["crates", "crates/testing"]
-        .iter()
-        .flat_map(|folder| fs::read_dir(root().join(folder)).expect("the workspace has crates"))
+    fs::read_dir(root().join("crates"))
+        .expect("the workspace has crates")
+        .flat_map(|layer| {
+            fs::read_dir(layer.expect("a directory can be read").path()).expect("it is a folder")
+        })
         .map(|entry| entry.expect("a directory can be read"))
         .map(|entry| (entry.file_name().to_string_lossy().into_owned(), entry.path().join("Cargo.toml")))
         .filter(|(_, manifest)| manifest.is_file())
@@ -192,7 +194,7 @@ fn only_the_runtime_names_its_backends() {
             named.insert(path, backends.len());
         }
     }
-    let runtime = root().join("crates/runtime/Cargo.toml");
+    let runtime = root().join("crates/program/runtime/Cargo.toml");
     assert_eq!(named, BTreeMap::from([(runtime, 3)]), "who names a backend, and how many of them");
 }
 
@@ -278,7 +280,7 @@ fn names_from_root(code: &str, depth: usize) -> BTreeSet<String> {
 fn the_folders_of_commands_import_each_other_without_a_cycle() {
     /// The modules beside the folders: the root, and the nodes that tests run on.
     const BESIDE: [&str; 3] = ["lib", "scenario", "testing"];
-    let source = root().join("crates/commands/src");
+    let source = root().join("crates/core/commands/src");
     let mut graph = Graph::new();
     let mut wrong = Vec::new();
     for file in rust_files(&source) {

@@ -113,7 +113,7 @@ fn all_commands_of_redis_are_built_and_each_other_one_has_a_page() {
         built.extract_if(.., |name| name.contains('.') || name.starts_with('V')).collect();
     let is_named = |name: &&String| name.split(['.', ' ']).all(|part| pages.contains(part));
     assert_eq!(of_modules.iter().find(|name| !is_named(name)), None, "no page names it");
-    let mut published = published(&read("crates/commands/tests/commands.json"));
+    let mut published = published(&read("crates/core/commands/tests/commands.json"));
     let known: BTreeSet<String> = published.iter().map(|command| command.name.clone()).collect();
     assert!(built.is_subset(&known), "commands that no group has: {:?}", built.difference(&known));
     // Sentinel is another program.

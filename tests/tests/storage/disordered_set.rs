@@ -6,8 +6,8 @@ use ringslot_tests::values::args;
 #[test]
 fn a_stored_sorted_set_is_put_in_order_and_a_repeated_member_gets_its_higher_score() {
     let files: [&[u8]; 2] = [
-        include_bytes!("../../../crates/native-snapshot/tests/data/disordered_set.ringslot"),
-        include_bytes!("../../../crates/rdb/tests/data/disordered_set.rdb"),
+        include_bytes!("../../../crates/files/native-snapshot/tests/data/disordered_set.ringslot"),
+        include_bytes!("../../../crates/files/rdb/tests/data/disordered_set.rdb"),
     ];
     for file in files {
         let stopped = Setup::subject(1).start().stop();

@@ -4,11 +4,11 @@ use super::Script;
 use cluster::{NodeId, Protocol};
 
 /// A message of each kind of sync commit. The members are a and b, and the voters x, y and z.
-const SYNC: &str = include_str!("../../../../crates/cluster/src/sync/samples/messages-1.txt");
+const SYNC: &str = include_str!("../../../../crates/protocols/cluster/src/sync/samples/messages-1.txt");
 /// The same of the voters of a small cluster.
-const VOTERS: &str = include_str!("../../../../crates/cluster/src/voters/samples/messages-1.txt");
+const VOTERS: &str = include_str!("../../../../crates/protocols/cluster/src/voters/samples/messages-1.txt");
 /// What nodes tell of their copies.
-const COPIES: &str = include_str!("../../../../crates/cluster/src/failover/samples/copies-1.txt");
+const COPIES: &str = include_str!("../../../../crates/protocols/cluster/src/failover/samples/copies-1.txt");
 
 /// Returns a payload of this protocol. The first of the `names` is that of the tested node.
 pub(super) fn payload(protocol: Protocol, names: &[NodeId], script: &mut Script<'_>) -> Vec<u8> {
