@@ -12,7 +12,7 @@ from pathlib import Path
 
 import starters
 from hosts import make_hosts
-from manual import PAGES, Example, configurations, is_configuration, parse
+from manual import Example, configurations, is_configuration, pages, parse
 from sandbox import main
 
 # A function that starts a configuration, or the program of this folder that does so among its other steps.
@@ -104,10 +104,10 @@ def test(program: Path) -> None:
         starter(chosen[0])
         return
     a_new_configuration_is_noticed()
-    found = [one for page in sorted(PAGES.glob("*.md")) for one in configurations(page.stem)]
+    found = [one for page in pages() for one in configurations(page)]
     each_has_a_starter(found)
     # Sentinel's failover takes longest, so it begins first.
-    ours = sorted((one for one in found if callable(starter_of(one))), key=lambda one: one.page != "sentinel")
+    ours = sorted((one for one in found if callable(starter_of(one))), key=lambda one: "sentinel" not in one.text)
     with ThreadPoolExecutor(AT_A_TIME) as pool:
         results = list(pool.map(lambda one: passes(program, one), ours))
     assert all(results), [str(one) for one, result in zip(ours, results, strict=True) if not result]

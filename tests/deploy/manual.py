@@ -1,4 +1,4 @@
-"""Reads the examples in the pages of docs/manual."""
+"""Reads the examples in the pages of the manual. A page is named `start` in docs/manual, and `reference/by-hand` in docs/reference."""
 
 import re
 import textwrap
@@ -7,7 +7,7 @@ from functools import cache
 
 from sandbox import SOURCE
 
-PAGES = SOURCE / "docs/manual"
+DOCS = SOURCE / "docs"
 NODE_COMMAND = r"(?:(?<![\w/-])|bin/|release/)ringslot(?: |\\\n)+(--(?!help|version)\w|\S+\.conf\b)"
 EXAMPLE = re.compile(
     r"^ *```(?P<language>\w*)\n(?P<fenced>(?s:.*?))^ *```"
@@ -39,9 +39,16 @@ def parse(page: str, text: str) -> list[Example]:
     return found
 
 
+def pages() -> list[str]:
+    """Returns the names of all pages of the guide and the reference."""
+    guide, reference = (sorted(DOCS.glob(f"{folder}/*.md")) for folder in ["manual", "reference"])
+    return [page.stem for page in guide] + [f"reference/{page.stem}" for page in reference]
+
+
 @cache
 def examples(page: str) -> list[Example]:
-    return parse(page, (PAGES / f"{page}.md").read_text())
+    folder = DOCS if "/" in page else DOCS / "manual"
+    return parse(page, (folder / f"{page}.md").read_text())
 
 
 def example(page: str, form: str, text: str) -> Example:

@@ -17,9 +17,11 @@ pub struct Page {
 pub struct Block(pub String);
 
 impl Page {
-    /// Reads a page. Panics if it has a block without a comment for this test.
+    /// Reads a page, such as `start` of docs/manual or `reference/by-hand`. Panics if it has a block without a comment for
+    /// this test.
     pub fn read(name: &'static str) -> Page {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../docs/manual/{name}.md"));
+        let folder = if name.contains('/') { "../docs" } else { "../docs/manual" };
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("{folder}/{name}.md"));
         let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let (mut lines, mut above, mut blocks) = (text.lines(), "", BTreeMap::new());
         while let Some(line) = lines.next() {
