@@ -67,7 +67,7 @@ def start_node(host: Host, text: str) -> Node:
     (host.root / "etc/ringslot/ringslot.conf").write_text(text)
     if "tls-cert-file" in text:
         if not (WORK / "ca.crt").exists():
-            run("sh", "-ec", block("tls", "CN=my-ca").partition("\nringslot ")[0], cwd=WORK)
+            run("sh", "-ec", block("reference/access", "CN=my-ca").partition("\nringslot ")[0], cwd=WORK)
         for name in ["ca.crt", "node.crt", "node.key"]:
             shutil.copy(WORK / name, host.root / "etc/ringslot")
     host.run("cd /var/lib; ringslot check /etc/ringslot/ringslot.conf; systemctl start ringslot")

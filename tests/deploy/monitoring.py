@@ -21,7 +21,7 @@ from sandbox import SOURCE, WORK, main, run, start, until
 
 RULES = SOURCE / "deploy/monitoring/alerts.yaml"
 DASHBOARD = SOURCE / "deploy/monitoring/dashboard.json"
-MANUAL = SOURCE / "docs/manual/monitoring.md"
+MANUAL = "".join((SOURCE / "docs" / page).read_text() for page in ["manual/monitoring.md", "reference/metrics.md"])
 PROMETHEUS = "127.0.0.1:9090"
 # Three primaries, a replica of the first, and a witness. The admin port of each node is 1000 higher.
 PORTS = [7000, 7001, 7002, 7003, 7004]
@@ -176,7 +176,7 @@ def obstacle(look: Callable[[], object]) -> object:
 
 def start_cluster(program: Path) -> list[subprocess.Popen[bytes]]:
     """Starts the nodes, with the user of the manual."""
-    (user,) = re.findall(r"^user prometheus .*", MANUAL.read_text(), re.MULTILINE)
+    (user,) = re.findall(r"^user prometheus .*", MANUAL, re.MULTILINE)
     processes = []
     for port in PORTS:
         (WORK / str(port)).mkdir()
@@ -259,11 +259,11 @@ def test(program: Path) -> None:
         checked = subprocess.run(["promtool", "check", "metrics"], input=scrape(port + 1000), text=True, check=False)
         assert checked.returncode == 0
     until("each query of the dashboard has data", without_data)
-    named = set(re.findall(r"\b(?:redis|ringslot)_\w+", RULES.read_text() + MANUAL.read_text()))
+    named = set(re.findall(r"\b(?:redis|ringslot)_\w+", RULES.read_text() + MANUAL))
     served = {one["metric"]["__name__"] for one in query('{job="ringslot"}')}
     assert named - served - {"redis_exporter", "redis_mode", "ringslot_command_duration_seconds"} == ABSENT
     own = {re.sub("_(bucket|sum|count)$", "", name) for name in served if name.startswith("ringslot_")}
-    assert not [name for name in own if f"`{name}`" not in MANUAL.read_text()], "the manual has all our metrics"
+    assert not [name for name in own if f"`{name}`" not in MANUAL], "the manual has all our metrics"
 
     alone = {("RingslotShardWithoutReplica", port) for port in PORTS[1:3]}
     until("the alerts name the shards without a replica, and not the witness", lambda: alerts() ^ alone)

@@ -13,7 +13,7 @@ from typing import Any
 
 import redis
 from hosts import Host, make_hosts
-from manual import block
+from manual import block, examples
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 from sandbox import DEADLINE_S, WORK, failure_of, main, run, until
@@ -41,7 +41,9 @@ appendonly yes
 
 
 def page(text: str) -> str:
-    return block("rotating", text)
+    """Returns the block that has a text: from the guide, or else from the reference for hand-written configurations."""
+    in_guide = any(one.form == "sh" and text in one.text for one in examples("rotating"))
+    return block("rotating" if in_guide else "reference/access", text)
 
 
 def secret(name: str) -> str:
@@ -193,7 +195,7 @@ def rotate_requirepass(hosts: list[Host], lines: str, save: str = "") -> None:
     for host in hosts:
         (host.root / "etc/ringslot/ringslot.conf").write_text(BY_HAND + lines)
         host.run("touch /etc/ringslot/users.acl; systemctl start ringslot")
-    cluster = Cluster(hosts, "10.0.0.1:6379", save)
+    cluster = Cluster(hosts, 'nodes="10.0.0.1:6379', save)
     cluster.await_health()
     cluster.follow("> secrets/default.new")
     cluster.restart()

@@ -83,10 +83,13 @@ def created_cluster(one: Example) -> None:
 
 
 def prometheus(one: Example) -> None:
-    lines = example("monitoring", "conf", "admin-bind").text
+    """Prometheus scrapes a set-up of `ringslot init`. monitoring.py has the user for a hand-written configuration."""
+    run("ringslot", "init", "--hosts", "10.0.0.1,10.0.0.2,10.0.0.3", "--tls", cwd=WORK)
+    setup = WORK / "ringslot-setup"
     for host in hosts(3):
-        start_node(host, PASSWORD + lines.replace("10.0.0.1", host.address)).assert_has_its_values()
-    shutil.copy(SOURCE / "deploy/monitoring/alerts.yaml", WORK)
+        host.run("cp * /etc/ringslot/; systemctl start ringslot", setup / "hosts" / host.address)
+    for file in [setup / "ca.crt", setup / "secrets/monitor.password", SOURCE / "deploy/monitoring/alerts.yaml"]:
+        shutil.copy(file, WORK)
     (WORK / "prometheus.yml").write_text(one.text + "global: {scrape_interval: 1s}\n")
     run("promtool", "check", "config", WORK / "prometheus.yml")
     Host(10).start("prometheus", "prometheus --config.file=prometheus.yml --storage.tsdb.path=tsdb")
@@ -130,16 +133,16 @@ def core_ports(one: Example) -> None:
 
 def tls(one: Example) -> None:
     in_a_terminal(host := Host(1), one.text)
-    await_success(host, example("tls", "inline", "--cert alice.crt").text + " set a value | grep OK")
+    await_success(host, example("reference/access", "inline", "--cert alice.crt").text + " set a value | grep OK")
 
 
 def sentinel(one: Example) -> None:
     (WORK / "bin/redis-server").symlink_to(Path(os.environ["RINGSLOT_PEERS"], "redis_7/bin/redis-server"))
     in_a_terminal(host := Host(1), one.text)
-    await_success(host, example("sentinel", "inline", "ckquorum").text + " | grep 'OK 3 usable'")
+    await_success(host, example("reference/clients", "inline", "ckquorum").text + " | grep 'OK 3 usable'")
     await_success(host, "redis-cli -e -p 6401 set a value; redis-cli -p 6402 get a | grep value")
     await_success(host, "for port in 6411 6412 6413; do redis-cli -p $port sentinel replicas shop | grep -x 6402; done")
-    stop, watch = block("sentinel", "get-master-addr-by-name").splitlines()
+    stop, watch = block("reference/clients", "get-master-addr-by-name").splitlines()
     host.run(stop)
     await_success(host, watch.removeprefix("watch ") + " | grep 6402; redis-cli -e -p 6402 set a new")
 

@@ -9,7 +9,7 @@ use ringslot_tests::server::Setup;
 use ringslot_tests::wait;
 
 const PATIENCE: Duration = Duration::from_secs(60);
-const USERS_PAGE: &str = include_str!("../../../docs/manual/users.md");
+const ACCESS_PAGE: &str = include_str!("../../../docs/reference/access.md");
 const SECURITY_PAGE: &str = include_str!("../../../docs/manual/security.md");
 
 #[track_caller]
@@ -98,7 +98,7 @@ fn the_restricted_user_of_the_manual_lists_no_keys_of_others() {
     let server = Setup::subject(2).cluster().start();
     nodes::own_all_slots(&server);
     let mut admin = server.client();
-    for rules in [rules_behind(USERS_PAGE, "ACL SETUSER shop "), rules_behind(SECURITY_PAGE, "\nuser shop ")]
+    for rules in [rules_behind(SECURITY_PAGE, "ACL SETUSER shop "), rules_behind(ACCESS_PAGE, "\nuser shop ")]
     {
         say(&mut admin, &format!("ACL SETUSER shop reset >pw {rules}")).ok();
         let mut client = client_of(&server, "shop");
@@ -113,8 +113,8 @@ fn the_restricted_user_of_the_manual_lists_no_keys_of_others() {
 
 #[test]
 fn the_user_for_nodes_of_the_manual_replicates_and_moves_slots() {
-    let rules = rules_behind(USERS_PAGE, "| a node of a cluster (`masteruser`) | `");
-    assert_eq!(format!("on {rules}"), rules_behind(SECURITY_PAGE, "\nuser node "));
+    let rules = rules_behind(ACCESS_PAGE, "| a node of a cluster (`masteruser`) | `");
+    assert_eq!(format!("on {rules}"), rules_behind(ACCESS_PAGE, "\nuser node "));
     let [source, target, replica] = [(); 3].map(|()| {
         let setup = Setup::subject(1).cluster().with("repl-diskless-sync-delay", "0");
         let setup = setup.with("user", &format!("node on >pw {rules}")).with("masteruser", "node");

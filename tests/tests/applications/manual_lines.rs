@@ -18,8 +18,7 @@ use ringslot_tests::{nodes, tools, wait};
 
 use crate::operations::tool_names::named_node;
 
-const PRODUCTION: &str = include_str!("../../../docs/manual/production.md");
-const TLS: &str = include_str!("../../../docs/manual/tls.md");
+const TLS: &str = include_str!("../../../docs/reference/access.md");
 const CONNECTING: &str = include_str!("../../../docs/manual/connecting.md");
 
 /// A node at the usual port, which is killed when this is dropped.
@@ -82,7 +81,7 @@ fn run_table<'p>(page: &'p str, dir: &Path, url: &str) -> Vec<&'p str> {
 
 #[test]
 #[ignore = "needs namespaces, Python and Node.js: make test-all"]
-fn each_client_of_the_page_on_production_works_with_the_files_of_init() {
+fn each_client_of_the_page_on_connecting_works_with_the_files_of_init() {
     in_own_network(|| {
         let dir = TempDir::new("lines");
         let new = dir.path().join("new");
@@ -90,13 +89,13 @@ fn each_client_of_the_page_on_production_works_with_the_files_of_init() {
             tools::run_ok(&["init", "--hosts", "127.0.0.1", "--tls", "--to", &new.to_string_lossy()]);
         let for_celery =
             printed.split(' ').find(|word| word.starts_with("?ssl")).expect("options for Celery");
-        assert!(PRODUCTION.contains(&format!("url += \"{for_celery}\"")), "{printed}");
+        assert!(CONNECTING.contains(&format!("url += \"{for_celery}\"")), "{printed}");
         let host = new.join("hosts/127.0.0.1");
         let file = fs::read_to_string(host.join("ringslot.conf")).expect("it is written");
         fs::write(host.join("ringslot.conf"), file.replace("/etc/ringslot/", "")).expect("our own file");
         let _node = Node::start(&host, ["ringslot.conf"]);
         let url = fs::read_to_string(new.join("secrets/app.url")).expect("it is written");
-        let clients = run_table(PRODUCTION, &new, url.trim());
+        let clients = run_table(CONNECTING, &new, url.trim());
         assert_eq!(clients, ["redis-py", "RQ", "Celery", "Django", "ioredis", "BullMQ", "redis-cli"]);
     });
 }
@@ -106,8 +105,8 @@ fn each_client_of_the_page_on_production_works_with_the_files_of_init() {
 fn each_client_of_the_page_on_tls_works_with_its_certificates() {
     in_own_network(|| {
         let dir = TempDir::new("lines");
-        let (certificates, options) =
-            blocks(TLS, "sh")[0].split_once("\nringslot ").expect("it starts a node");
+        let trial = blocks(TLS, "sh").into_iter().find_map(|block| block.split_once("\nringslot "));
+        let (certificates, options) = trial.expect("a block starts a node");
         shell(dir.path(), certificates, "");
         let _node = Node::start(dir.path(), options.split_whitespace());
         assert_eq!(run_table(TLS, dir.path(), "rediss://localhost"), ["redis-cli", "redis-py", "ioredis"]);

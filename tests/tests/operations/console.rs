@@ -101,7 +101,7 @@ fn each_user_sees_what_acl_allows_on_all_nodes_of_a_cluster_with_tls() {
     let setup = || Setup::subject(1).cluster().tls(&ca).with("tls-cluster", "yes");
     let ((first, port), second) = (start(setup().with("admin-tls", "no")), setup().start());
     join(&first, &second);
-    let manual = include_str!("../../../docs/manual/console.md");
+    let manual = include_str!("../../../docs/manual/monitoring.md");
     let rules =
         manual.lines().find_map(|line| line.trim().strip_prefix("ACL SETUSER console ")).expect("a user");
     let [mut here, mut there] = [first.client(), second.client()];

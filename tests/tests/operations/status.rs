@@ -39,7 +39,7 @@ fn the_exit_code_follows_a_cluster_down() {
     let column = |name: &str| json!([0, 1, 2].map(|row| &found["nodes"][row][name]));
     assert_eq!(column("role"), json!(["primary", "replica", "replica"]));
     assert_eq!((column("shard"), &column("keys")[0]), (json!([1, 1, 1]), &json!(1)));
-    let page = include_str!("../../../docs/manual/status.md");
+    let page = include_str!("../../../docs/reference/metrics.md");
     for name in [&found, &found["nodes"][0]].iter().flat_map(|it| it.as_object().expect("an object").keys()) {
         assert!(page.contains(&format!("`{name}`")), "the manual lacks {name}");
     }
@@ -271,7 +271,7 @@ fn the_time_of_a_wait_is_shown_under_its_reason() {
     assert_eq!(found["nodes"][0]["waits"][0]["reason"], "client_pause");
 
     let (page, info) =
-        (include_str!("../../../docs/manual/monitoring.md"), operator.call(&["INFO", "waits"]).text());
+        (include_str!("../../../docs/reference/metrics.md"), operator.call(&["INFO", "waits"]).text());
     let reasons: Vec<&str> =
         info.lines().filter_map(|line| line.strip_prefix("wait_")?.split(':').next()).collect();
     assert!(!reasons.is_empty() && reasons.iter().all(|it| page.contains(&format!("| `{it}` |"))), "{info}");

@@ -46,7 +46,7 @@ fn a_script_that_keeps_stopping_all_cores_is_named_everywhere() {
     }
 
     let (page, info) =
-        (include_str!("../../../docs/manual/cores.md"), client.call(&["INFO", "stops"]).text());
+        (include_str!("../../../docs/reference/memory.md"), client.call(&["INFO", "stops"]).text());
     let fields =
         info.lines().filter_map(|line| line.split_once(':')).filter(|(name, _)| name.starts_with("all_"));
     fields.for_each(|(name, _)| assert!(page.contains(&format!("`{name}`")), "the manual lacks {name}"));

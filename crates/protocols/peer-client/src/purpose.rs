@@ -80,8 +80,7 @@ mod tests {
     use Purpose::*;
     use std::collections::BTreeSet;
 
-    const USERS_PAGE: &str = include_str!("../../../../docs/manual/users.md");
-    const TLS_PAGE: &str = include_str!("../../../../docs/manual/securing-a-cluster.md");
+    const PAGE: &str = include_str!("../../../../docs/reference/access.md");
 
     fn config(directives: &[(&str, &str)]) -> Config {
         let mut config = Config::default();
@@ -101,11 +100,11 @@ mod tests {
         for (who, purposes) in [
             ("a replica (`masteruser`)", &[Replication][..]),
             ("a node of a cluster (`masteruser`)", &[Replication, Export, Ask]),
-            ("a node with a [plain port](one-address.md), beyond that", &[Relay]),
-            ("a node that asks others for its [indexes](search.md#in-a-cluster)", &[Search]),
+            ("a node with a plain port, beyond that", &[Relay]),
+            ("a node that asks others for its indexes", &[Search]),
             ("the user in MIGRATE, at the target", &[Migrate]),
         ] {
-            let cell = last_cell(USERS_PAGE, who);
+            let cell = last_cell(PAGE, who);
             let named: BTreeSet<&str> = cell.split('`').nth(1).expect("rules").split(' ').collect();
             let needed = purposes.iter().flat_map(|purpose| purpose.needs().rights.split(' ')).collect();
             assert_eq!(named, needed, "{who}: the manual (left), the table (right)");
@@ -125,7 +124,7 @@ mod tests {
         ] {
             assert!(!purpose.uses_tls(&Config::default()), "{connection}");
             for directive in ["tls-cluster", "tls-replication"] {
-                let is_named = last_cell(TLS_PAGE, connection).contains(&format!("`{directive} yes`"));
+                let is_named = last_cell(PAGE, connection).contains(&format!("`{directive} yes`"));
                 assert_eq!(
                     purpose.uses_tls(&config(&[(directive, "yes")])),
                     is_named,
