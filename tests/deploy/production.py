@@ -87,7 +87,7 @@ def switch(valkey: Host) -> int:
     """Mirrors Valkey while the application writes to it, and stops both. Returns the application's rounds."""
     application, old = start("application", "node", APPLICATION, "old", valkey.address), redis.Redis(valkey.address)
     await_rounds(old, "Valkey has data to copy")
-    variables, command = page("redis+sentinel").strip().rsplit("\n", 1)
+    variables, command = block("migrating", "redis+sentinel").strip().rsplit("\n", 1)
     mirror = start("mirror", "bash", "-ec", f"{variables}\nexec {command}", cwd=SETUP)
     log = WORK / "mirror.log"
     until("the mirror follows", lambda: mirror.poll() is None and not re.search("(?m)^following", log.read_text()))
@@ -96,7 +96,7 @@ def switch(valkey: Host) -> int:
     rounds: int = stop(application)["rounds"]
     mirror.send_signal(signal.SIGINT)
     assert mirror.wait(DEADLINE_S) == 0
-    run("bash", "-ec", f"{variables}\n{page('--compare')}", cwd=SETUP)
+    run("bash", "-ec", f"{variables}\n{block('migrating', '--compare')}", cwd=SETUP)
     assert int(connect().get("count")) == connect().llen("bull:later:wait") == rounds
     valkey.crash()
     return rounds

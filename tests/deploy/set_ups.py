@@ -114,7 +114,7 @@ def a_lost_quorum_is_recovered(hosts: list[Host]) -> None:
 
 def the_recipe_for_one_address_works(hosts: list[Host]) -> None:
     of_node = "".join(example("forming-a-cluster", "conf", text).text for text in ["cluster-shards 1", "plain-port"])
-    of_balancer = example("one-address", "haproxy", "bind").text
+    of_balancer = example("reference/clients", "haproxy", "bind").text
     for host in hosts:
         host.reset()
     of_node = of_node.replace("SECRET", secrets.token_hex(32))

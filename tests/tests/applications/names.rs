@@ -121,7 +121,7 @@ fn each_name_of_the_peers_is_here_or_left_out_for_a_reason() {
     let unexplained: Vec<_> =
         missing.iter().filter(|name| !patterns.iter().any(|it| is_meant(it, name))).collect();
     assert!(unexplained.is_empty(), "add these names, or a reason: {unexplained:?}");
-    let page = include_str!("../../../docs/manual/compatibility.md");
+    let page = include_str!("../../../docs/reference/differences.md");
     for pattern in patterns {
         assert!(missing.iter().any(|name| is_meant(pattern, name)), "{pattern} is not missing");
         let shown = pattern.split_once('.').map_or(pattern, |(_, name)| name);

@@ -4,7 +4,7 @@
 //!                            the table of third-party crates equals all manifests
 //!     all pages              links lead to files, headings and names (`plan.rs::plan`) that exist
 //!                            no dates, and no words that tell history
-//!                            no command is called missing that docs/manual/commands.md lists as built
+//!                            no command is called missing that docs/reference/commands.md lists as built
 //!     docs/README.md         names every page
 //!     test files             cargo builds and runs each of them
 //!     crates/core/commands        its folders import each other without a cycle, and never through the root of the crate
@@ -508,7 +508,7 @@ fn the_pages_tell_no_history() {
 
 #[test]
 fn no_page_calls_a_command_missing_that_is_built() {
-    let page = read(&root().join("docs/manual/commands.md"));
+    let page = read(&root().join("docs/reference/commands.md"));
     let rows = page.lines().skip_while(|line| !line.starts_with("| group | commands |")).skip(2);
     let built: BTreeSet<&str> = rows
         .take_while(|line| line.starts_with('|'))

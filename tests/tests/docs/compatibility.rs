@@ -3,7 +3,7 @@
 //!     COMMAND, COMMAND DOCS ----------------------------> commands.md
 //!     the table of directives, config/ringslot.conf ----> directives.md
 //!
-//! `RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility` writes both pages below their introductions. compatibility.md has
+//! `RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility` writes both pages below their introductions. differences.md has
 //! the commands of newer servers that are missing. That table is written by hand, and compared with COMMAND LIST of these servers.
 
 mod commands;
@@ -21,7 +21,7 @@ use ringslot_tests::with_peers;
 
 const WRITE: &str = "RINGSLOT_WRITE_TABLES=1 make test SUITE=compatibility";
 const MISSING: &str = "| feature | of | missing commands |\n|---|---|---|\n";
-const PAGE: &str = "docs/manual/compatibility.md";
+const PAGE: &str = "docs/reference/differences.md";
 /// The release of Redis of which the manual promises every command.
 const RELEASE: (u32, u32) = (7, 2);
 
@@ -105,9 +105,9 @@ fn each_command_of_a_peer_is_built_or_listed_as_missing(peer: &Program) {
 fn all_commands_of_redis_are_built_and_each_other_one_has_a_page() {
     let mut built = commands_of(&Program::subject());
     built.retain(|name| commands::page_of_own(name).is_none());
-    // The page of its module has such a command.
-    let pages = ["json", "sketches", "time-series", "search", "vector-sets"]
-        .map(|page| read(&format!("docs/manual/{page}.md")))
+    // The pages about the types of modules have such a command.
+    let pages = ["manual/data-types", "reference/types", "reference/search"]
+        .map(|page| read(&format!("docs/{page}.md")))
         .concat();
     let of_modules: Vec<String> =
         built.extract_if(.., |name| name.contains('.') || name.starts_with('V')).collect();

@@ -10,8 +10,9 @@ use ringslot_tests::server::{Setup, TempDir};
 use ringslot_tests::values::args;
 use ringslot_tests::wait;
 
-const COMPATIBILITY: &str = include_str!("../../../docs/manual/compatibility.md");
-const GOING_BACK: &str = include_str!("../../../docs/manual/coming-from-redis.md");
+const DIFFERENCES: &str = include_str!("../../../docs/reference/differences.md");
+const STORAGE: &str = include_str!("../../../docs/reference/storage.md");
+const GOING_BACK: &str = include_str!("../../../docs/manual/migrating.md");
 
 /// Returns the text between two marks.
 #[track_caller]
@@ -32,7 +33,7 @@ fn the_subcommands_are_those_of_the_help() {
     let words =
         between(&help, "Usage:", "Examples:").lines().filter_map(|line| line.split_whitespace().nth(1));
     let subcommands = words.filter(|word| word.starts_with(char::is_alphabetic)).map(str::to_owned);
-    assert_eq!(names(between(COMPATIBILITY, "Its subcommands are", ".")), subcommands.collect());
+    assert_eq!(names(between(DIFFERENCES, "Its subcommands are", ".")), subcommands.collect());
 }
 
 #[test]
@@ -50,7 +51,7 @@ fn the_files_are_those_of_a_node_with_all_features() {
         server.client().call(&args(line)).ok();
     }
 
-    let rows = between(COMPATIBILITY, "## Files\n\n", "\n\n").lines();
+    let rows = between(STORAGE, "## Files\n\n", "\n\n").lines();
     let first_cells = rows.filter_map(|row| row.split('|').nth(1));
     let mut listed: BTreeSet<String> =
         first_cells.flat_map(names).filter(|name| !name.contains(' ')).collect();
@@ -69,7 +70,7 @@ fn the_files_are_those_of_a_node_with_all_features() {
 mod peers {
     use super::*;
 
-    const DIRECTIVES: &str = include_str!("../../../docs/manual/directives.md");
+    const DIRECTIVES: &str = include_str!("../../../docs/reference/directives.md");
 
     /// Directives of modules, and of later versions of Valkey, by the beginnings of their names.
     const OF_OTHERS: [&str; 8] =

@@ -13,6 +13,7 @@ use ringslot_tests::tools::{self, Answer};
 use ringslot_tests::wait;
 
 const PAGE: &str = include_str!("../../../docs/manual/production.md");
+const MIGRATING: &str = include_str!("../../../docs/manual/migrating.md");
 
 fn init(options: &str, dir: &TempDir) -> Answer {
     let to = dir.path().join("new").display().to_string();
@@ -48,11 +49,9 @@ fn the_manual_has_the_whole_file_and_the_printed_commands() {
     let commands: Vec<&str> = printed.lines().map(str::trim).filter(is_command).collect();
     assert_eq!(commands.len(), 10, "{printed}");
     for command in commands {
-        // The page has another source for the mirror.
-        assert!(
-            PAGE.contains(command.split_once(" --to ").map_or(command, |(_, target)| target)),
-            "{command}"
-        );
+        // The mirror is on another page, and has another source there.
+        let (page, text) = command.split_once(" --to ").map_or((PAGE, command), |(_, to)| (MIGRATING, to));
+        assert!(page.contains(text), "{command}");
     }
 }
 

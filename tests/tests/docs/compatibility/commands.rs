@@ -1,4 +1,4 @@
-//! Generates docs/manual/commands.md from the command table, as COMMAND and COMMAND DOCS show it.
+//! Generates docs/reference/commands.md from the command table, as COMMAND and COMMAND DOCS show it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,42 +9,42 @@ use super::{check_generated, link_to_heading};
 
 /// The groups in the order of the page: the name in COMMAND DOCS, the heading, and the page that says more.
 const GROUPS: &[(&str, &str, &str)] = &[
-    ("generic", "Keys and expiry", "compatibility.md"),
-    ("string", "Strings", "compatibility.md#strings-bitmaps-and-hyperloglogs"),
-    ("bitmap", "Bitmaps", "compatibility.md#strings-bitmaps-and-hyperloglogs"),
-    ("hyperloglog", "HyperLogLogs", "compatibility.md#strings-bitmaps-and-hyperloglogs"),
-    ("hash", "Hashes", "compatibility.md#hashes"),
-    ("list", "Lists", "compatibility.md#lists"),
-    ("set", "Sets", "compatibility.md"),
-    ("sorted-set", "Sorted sets", "compatibility.md#sorted-sets-geo-and-sort"),
-    ("geo", "Geo", "compatibility.md#sorted-sets-geo-and-sort"),
-    ("stream", "Streams", "compatibility.md#streams"),
-    ("array", "Arrays", "arrays.md"),
-    ("json", "JSON", "json.md"),
+    ("generic", "Keys and expiry", "differences.md"),
+    ("string", "Strings", "differences.md#strings-bitmaps-and-hyperloglogs"),
+    ("bitmap", "Bitmaps", "differences.md#strings-bitmaps-and-hyperloglogs"),
+    ("hyperloglog", "HyperLogLogs", "differences.md#strings-bitmaps-and-hyperloglogs"),
+    ("hash", "Hashes", "differences.md#hashes"),
+    ("list", "Lists", "differences.md#lists"),
+    ("set", "Sets", "differences.md"),
+    ("sorted-set", "Sorted sets", "differences.md#sorted-sets-geo-and-sort"),
+    ("geo", "Geo", "differences.md#sorted-sets-geo-and-sort"),
+    ("stream", "Streams", "differences.md#streams"),
+    ("array", "Arrays", "types.md#arrays"),
+    ("json", "JSON", "types.md#json"),
     ("search", "Search", "search.md"),
-    ("vector_set", "Vector sets", "vector-sets.md"),
-    ("timeseries", "Time series", "time-series.md"),
-    ("bf", "Bloom filters", "sketches.md"),
-    ("cf", "Cuckoo filters", "sketches.md"),
-    ("cms", "Count-min sketches", "sketches.md"),
-    ("topk", "Top-K", "sketches.md"),
-    ("tdigest", "T-digests", "sketches.md"),
-    ("pubsub", "Pub/Sub", "compatibility.md#pubsub-client-side-caching-and-monitor"),
-    ("transactions", "Transactions", "compatibility.md#transactions"),
-    ("scripting", "Scripts and functions", "compatibility.md#scripts-and-functions"),
-    ("connection", "Connections", "compatibility.md#clients"),
-    ("server", "Server", "compatibility.md"),
-    ("cluster", "Cluster", "compatibility.md#cluster"),
+    ("vector_set", "Vector sets", "types.md#vector-sets"),
+    ("timeseries", "Time series", "types.md#time-series"),
+    ("bf", "Bloom filters", "types.md#sketches"),
+    ("cf", "Cuckoo filters", "types.md#sketches"),
+    ("cms", "Count-min sketches", "types.md#sketches"),
+    ("topk", "Top-K", "types.md#sketches"),
+    ("tdigest", "T-digests", "types.md#sketches"),
+    ("pubsub", "Pub/Sub", "differences.md#pubsub-client-side-caching-and-monitor"),
+    ("transactions", "Transactions", "differences.md#transactions"),
+    ("scripting", "Scripts and functions", "differences.md#scripts-and-functions"),
+    ("connection", "Connections", "differences.md#clients"),
+    ("server", "Server", "differences.md"),
+    ("cluster", "Cluster", "differences.md#cluster"),
 ];
 
 /// The commands that no published server has, each with the page that describes it and its subcommands.
 const OWN: &[(&str, &str)] = &[
-    ("BIGKEYS", "compatibility.md#ringslots-own-commands"),
-    ("BROWSE", "console.md"),
-    ("CLIENT MAINT_NOTIFICATIONS", "compatibility.md#ringslots-own-commands"),
-    ("CLUSTER SYNC", "sync-commit.md"),
-    ("RELAY", "one-address.md"),
-    ("STATSHISTORY", "console.md"),
+    ("BIGKEYS", "differences.md#ringslots-own-commands"),
+    ("BROWSE", "../internals/admin-port.md#browse"),
+    ("CLIENT MAINT_NOTIFICATIONS", "differences.md#ringslots-own-commands"),
+    ("CLUSTER SYNC", "../manual/failover.md#sync-commit-synchronous-replication-without-data-loss"),
+    ("RELAY", "clients.md#plain-ports"),
+    ("STATSHISTORY", "../internals/admin-port.md#statshistory"),
 ];
 
 /// The flags that say where a command is allowed, in the words that the top of the page explains.
@@ -163,7 +163,7 @@ fn the_reference_is_what_the_command_table_says() {
         let rows = groups.remove(*group).unwrap_or_else(|| panic!("{group} has no commands"));
         let names: BTreeSet<&str> = rows.keys().filter_map(|name| name.split(' ').next()).collect();
         index.push(format!("| {} | {} |", link_to_heading(heading), Vec::from_iter(names).join(", ")));
-        let topic = if page.starts_with("compatibility") { "" } else { "examples, options and " };
+        let topic = if page.starts_with("differences") { "" } else { "limits and " };
         tables.push(format!(
             "\n## {heading}\n\nSee also the [{topic}differences from Redis]({page}).\n\n\
              | syntax | what it does | complexity | flags | ACL categories |\n|---|---|---|---|---|"
@@ -171,5 +171,5 @@ fn the_reference_is_what_the_command_table_says() {
         tables.extend(rows.into_values());
     }
     assert!(groups.is_empty(), "GROUPS lacks {:?}", groups.keys());
-    check_generated("docs/manual/commands.md", &[index, tables].concat().join("\n"));
+    check_generated("docs/reference/commands.md", &[index, tables].concat().join("\n"));
 }

@@ -1,4 +1,4 @@
-//! Generates docs/manual/directives.md. Meanings come from config/ringslot.conf, and all else from the table of directives.
+//! Generates docs/reference/directives.md. Meanings come from config/ringslot.conf, and all else from the table of directives.
 //!
 //! The file consists of paragraphs. A paragraph is the banner of a section, or a comment and the lines that it describes:
 //!
@@ -101,10 +101,10 @@ fn is_example(line: &str) -> bool {
     !line.ends_with(['.', ')']) && (ONLY_IN_FILES.contains(&name) || Id::find(name.as_bytes()).is_some())
 }
 
-/// Makes a link of a word that is the path of a page of the manual.
+/// Makes a link of a word that is the path of a page of the guide or the reference.
 fn linked(word: &str) -> String {
-    match word.strip_prefix("docs/manual/").and_then(|rest| rest.split_once(".md")) {
-        Some((page, rest)) => format!("[{page}.md]({page}.md){rest}"),
+    match word.strip_prefix("docs/").and_then(|rest| rest.split_once(".md")) {
+        Some((page, rest)) => format!("[{page}.md](../{page}.md){rest}"),
         None => word.to_owned(),
     }
 }
@@ -203,7 +203,7 @@ fn the_reference_is_what_the_table_and_the_annotated_file_say() {
     }
     let own: Vec<String> = Vec::from_iter(own).chunks(5).map(|line| quoted(line.iter().copied())).collect();
     let own = format!(
-        "Redis and Valkey [do not start](coming-from-redis.md#going-back) with these:\n\n{}.",
+        "Redis and Valkey [do not start](../manual/migrating.md#going-back) with these:\n\n{}.",
         own.join(",\n")
     );
     sections.push(("Ringslot's own directives", own));
@@ -212,5 +212,5 @@ fn the_reference_is_what_the_table_and_the_annotated_file_say() {
     let mut page = vec!["## Contents\n".to_owned()];
     page.extend(sections.iter().map(|(heading, _)| format!("- {}", link_to_heading(heading))));
     page.extend(sections.iter().map(|(heading, text)| format!("\n## {heading}\n\n{}", text.trim_end())));
-    check_generated("docs/manual/directives.md", &page.join("\n"));
+    check_generated("docs/reference/directives.md", &page.join("\n"));
 }

@@ -59,7 +59,7 @@ fn a_url_has_several_addresses_and_no_database() {
 
 by_psync_and_scan!(the_rights_that_the_manual_names_are_enough);
 fn the_rights_that_the_manual_names_are_enough(flags: &[&str]) {
-    let manual = include_str!("../../../../docs/manual/mirror.md");
+    let manual = include_str!("../../../../docs/reference/mirror.md");
     let rights = manual.lines().find(|line| line.starts_with("ACL SETUSER mirror")).expect("the rights");
     // Redis 6 knows neither.
     assert!(!rights.contains('%') && !rights.contains("function"));

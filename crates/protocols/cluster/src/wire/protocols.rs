@@ -174,9 +174,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_manual_lists_each_protocol() {
+    fn the_page_on_the_bus_lists_each_protocol() {
         let page =
-            include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/manual/compatibility.md"));
+            include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/internals/cluster-bus.md"));
         let listed: Vec<&[u8]> = page
             .lines()
             .filter_map(|line| line.strip_prefix("| MODULE to `"))
