@@ -18,7 +18,7 @@ from helm import render
 from manual import block
 from sandbox import SOURCE, WORK, failure_of, main, run, start, until
 
-MANUAL = (SOURCE / "docs/manual/backup.md").read_text()
+MANUAL = (SOURCE / "docs/reference/storage.md").read_text()
 REMOTE, STATE = "s3://backups/production", WORK / "state"
 
 
@@ -96,8 +96,8 @@ def a_failed_run_changes_nothing(program: Path) -> None:
 def the_latest_complete_copy_is_restored(program: Path) -> None:
     run("rclone", "touch", f"{REMOTE}/ringslot-2999-01-01T000000.000Z/node.rdb")
     run("redis-cli", "flushall")
-    commands = block("backup", "rclone lsf").replace("\nringslot ", f"\n{program} ")
-    run("sh", "-ec", commands, cwd=WORK)
+    commands = block("recovering", "rclone lsf").replace("\nringslot ", f"\n{program} ")
+    run("sh", "-ec", commands.replace(":7000", ":6379"), cwd=WORK)
     assert run("redis-cli", "get", "key") == "three\n"
 
 

@@ -205,8 +205,8 @@ def rotate_requirepass(hosts: list[Host], lines: str, save: str = "") -> None:
     assert cluster.logins("default") == [0, 3]
 
 
-def rescue(cluster: Cluster, mistake: str, name: str) -> None:
-    """Locks the operator out of all nodes, and follows the recipe of the page with this name."""
+def rescue(cluster: Cluster, mistake: str, option: str) -> None:
+    """Locks the operator out of all nodes, and follows the recipe that starts a node with this option."""
     host = cluster.hosts[2]
     failure_of(*cluster.shell(f"cli -h {host.address} -p 7000 {mistake}"))
     login = [f"REDISCLI_AUTH={secret('admin.password')}", "redis-cli", "-e", "--user", "admin"]
@@ -218,18 +218,18 @@ def rescue(cluster: Cluster, mistake: str, name: str) -> None:
     until("no node is usable", usable)
     host.stop("ringslot")
     # The recipe is one session of a shell. The operator waits for the node's start and end, and for the others.
-    connection, repair = block(name, "cli=").strip().splitlines()
+    connection, repair = block("recovering", "$cli " + mistake.split()[0]).strip().splitlines()
     script = f"""
         sudo() {{ shift 2; "$@"; }}
         await() {{ until "$@"; do [ $SECONDS -lt {DEADLINE_S} ]; sleep 0.2; done; }}
         export {login[0]}
-        {block(name, "--daemonize")}
+        {block("recovering", "--daemonize yes " + option)}
         {connection.replace("--askpass", "")}
         await $cli -e ping
         {repair.replace("right-password", secret("admin.password"))}
         await {" ".join(probe)} 10.0.0.1 command > /dev/null
         process=$($cli info server | grep ^process_id | tr -dc 0-9)
-        {block(name, "$cli shutdown")}
+        {block("recovering", "$cli shutdown")}
         await test ! -e /proc/$process/exe
     """
     host.run(script)
@@ -240,8 +240,8 @@ def rescue(cluster: Cluster, mistake: str, name: str) -> None:
 def test(program: Path) -> None:
     *hosts, balancer = make_hosts(program, [1, 2, 3, 10])
     cluster = rotate_set_up_of_init(hosts, balancer)
-    rescue(cluster, "acl setuser admin resetpass '>mistyped'", "users")
-    rescue(cluster, "config set client-output-buffer-limit 'normal 1 0 0'", "one-configuration")
+    rescue(cluster, "acl setuser admin resetpass '>mistyped'", "--user")
+    rescue(cluster, "config set client-output-buffer-limit 'normal 1 0 0'", "--client")
     rotate_requirepass(hosts, "")
     rotate_requirepass(hosts, "aclfile /etc/ringslot/users.acl\n", page("all acl save"))
 
