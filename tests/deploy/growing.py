@@ -1,4 +1,4 @@
-"""Follows docs/manual/growing.md with its own commands, while a client writes: to several shards, and back."""
+"""Follows scaling.md and upgrading.md with their own commands, while a client writes: to several shards, and back."""
 
 import json
 import os
@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import threading
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -59,7 +60,7 @@ def assert_has_keys(client: Any, count: int) -> None:
 
 
 def page(text: str, **variables: str) -> str:
-    return block("growing", text, **variables)
+    return block("scaling", text, **variables)
 
 
 def operate(script: str) -> str:
@@ -98,7 +99,7 @@ def at_the_balancer(database: int) -> Any:
 
 def cluster_client() -> Any:
     os.chdir(SETUP)
-    Path("client.py").write_text(example("growing", "python", "RedisCluster").text)
+    Path("client.py").write_text(example("scaling", "python", "RedisCluster").text)
     return runpy.run_path("client.py", {"password": Path("secrets/app.password").read_text().strip()})["cluster"]
 
 
@@ -110,11 +111,22 @@ def mend_compaction_rule() -> None:
     series.createrule("load", "load:avg", "avg", 60000)
     series.add("load", 1, 2)
     assert "(1 series)" in operate(status)
-    (SETUP / "rules.py").write_text(example("growing", "python", "key_slot").text)
+    (SETUP / "rules.py").write_text(example("reference/options", "python", "key_slot").text)
     assert run(sys.executable, "rules.py", cwd=SETUP).split() == ["load", "load:avg"]
-    operate(page("TS.DELETERULE"))
+    operate(block("reference/options", "TS.DELETERULE"))
     assert "Compaction" not in operate(status)
     series.add("load", 2, 4)
+
+
+def upgrade(hosts: list[Host]) -> None:
+    """Restarts the nodes as upgrading.md says. The new program is the one on the PATH."""
+    primaries, status = await_status([16384], 2), block("upgrading", "ringslot status")
+    login = status.partition("ringslot status")[0]
+    for host in sorted(hosts, key=lambda host: f"{host.address}:7000" in primaries):
+        host.run(block("upgrading", "systemctl restart"))
+        member = block("upgrading", "is_member", restarted=host.address).strip()
+        for probe in [status, f"{login}{member}:1"]:
+            until("the node is back", partial(failure_of, "bash", "-ec", f"cd {SETUP}\n{probe}"))
 
 
 def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
@@ -125,7 +137,9 @@ def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
     balancer.run(block("production", "restart haproxy"), SETUP / "balancer")
     assert at_the_balancer(3).mset({"a": "1", "b": "2"})
 
-    writer = Writer(cluster_client(), Writer(at_the_balancer(0)).stop())
+    writer = Writer(at_the_balancer(0))
+    upgrade(old)
+    writer = Writer(cluster_client(), writer.stop())
     assert "CROSSSLOT" in operate("redis-cli -c -h 10.0.0.1 -p 7000 $login mget a b")
     mend_compaction_rule()
     primaries = await_status([16384], 2)
@@ -133,9 +147,10 @@ def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
     operate(page("cluster failover", replica=replica))
     until("the replica takes over", lambda: await_status([16384], 2) != [f"{replica}:7000"])
     balancer.run(page("disable --now haproxy"))
-    restart_in_turn(old, page("echo 'cluster-databases"))
-    operate(page("openssl"))
-    assert operate(page("config set cluster-shards 2")).split() == ["OK"] * 6
+    restart_in_turn(old, page("cluster-databases"))
+    operate("systemctl() { :; }\n" + page("cluster-databases", files="hosts/*/ringslot.conf"))
+    assert operate(page("config set cluster-shards")).count(": OK") == 6
+    operate(page("openssl", new="'10.0.0.4 10.0.0.5 10.0.0.6'"))
     for host in new:
         assert "warning" not in host.run(page("ringslot check"), SETUP / "hosts" / host.address)
     (added,) = set(await_status([8192, 8192], 4)) & {f"{host.address}:7000" for host in new}
@@ -145,7 +160,7 @@ def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
     replies = operate(f"{cli} ts.add load 60000 1; {cli} ts.get {{load}}:avg")
     assert replies.split() == ["60000", "0", "4"], replies
 
-    assert operate(page("config set cluster-shards 1")).split() == ["OK"] * 12
+    assert operate(page("config set cluster-shards", shards="1")).count(": OK") == 12
     operate(page("ringslot drain", primary=added))
     await_status([16384], 5)
     for removed, host in enumerate(new, 1):
@@ -169,7 +184,27 @@ def switch(name: str, urls: str, command: str, writer: Writer) -> int:
     return count
 
 
-def from_a_single_node(hosts: list[Host], single: Host) -> None:
+def add_a_fourth_shard(folder: Path, steps: str, host: Host, writer: Writer) -> None:
+    """Adds a host with two nodes to three shards, and rebalances the slots."""
+    login = page("login=")
+
+    def on_6379(script: str) -> str:
+        return run("bash", "-ec", login + script.replace(":7000", ":6379"), cwd=folder)
+
+    def obstacle() -> object:
+        status = json.loads(on_6379(page("status --cluster 10.").strip() + " --no-wait --json || true"))
+        slots = [node["slots"] for node in status["nodes"] if node["role"] == "primary"]
+        return (status["state"], len(status["nodes"]), slots) != ("ok", 8, [4096] * 4) and status
+
+    on_6379(page("config set cluster-shards", shards="4") + page("openssl"))
+    host.reset()
+    host.run(commands(steps, "hosts/HOST"), folder / "hosts" / host.address)
+    until("four shards have equal shares", obstacle)
+    on_6379(page("ringslot rebalance"))
+    writer.await_writes()
+
+
+def from_a_single_node(hosts: list[Host], added: Host, single: Host) -> None:
     (WORK / "old.password").write_text("secret")
     single.start("single", "ringslot --requirepass secret", single.root)
     folder, steps = WORK / "sharded", run("bash", "-ec", page("ringslot init"), cwd=WORK)
@@ -185,13 +220,15 @@ def from_a_single_node(hosts: list[Host], single: Host) -> None:
     new = redis.RedisCluster.from_url(url, ssl_ca_certs=str(folder / "ca.crt"))
     assert len(new.get_primaries()) == 3
     assert_has_keys(new, count)
-    assert_has_keys(old, switch("mirror-back", urls, page("--replace"), Writer(new, count)))
+    writer = Writer(new, count)
+    add_a_fourth_shard(folder, steps, added, writer)
+    assert_has_keys(old, switch("mirror-back", urls, page("--replace"), writer))
 
 
 def test(program: Path) -> None:
     *hosts, balancer, single = make_hosts(program, [1, 2, 3, 4, 5, 6, 10, 20])
     from_one_address(hosts[:3], hosts[3:], balancer)
-    from_a_single_node(hosts[:3], single)
+    from_a_single_node(hosts[:3], hosts[3], single)
 
 
 if __name__ == "__main__":

@@ -25,6 +25,8 @@ class Example:
     line: int
     form: str
     text: str
+    # The line of the heading above it.
+    heading: int
 
     def __str__(self) -> str:
         return f"{self.page}.md:{self.line}"
@@ -35,7 +37,8 @@ def parse(page: str, text: str) -> list[Example]:
     for match in EXAMPLE.finditer(text):
         group = str(match.lastgroup)
         line = text.count("\n", 0, match.start()) + 1
-        found.append(Example(page, line, match["language"] or group, textwrap.dedent(match[group])))
+        heading = text.count("\n", 0, text.rfind("\n##", 0, match.start()) + 1) + 1
+        found.append(Example(page, line, match["language"] or group, textwrap.dedent(match[group]), heading))
     return found
 
 

@@ -151,7 +151,7 @@ def back_up_and_restore(hosts: list[Host], balancer: Host) -> None:
     start_cluster(hosts, balancer)
     assert before and not contents()
     os.environ.update(s3)
-    run("bash", "-ec", page("ringslot restore"), cwd=SETUP)
+    run("bash", "-ec", block("recovering", "login=") + block("recovering", "rclone lsf"), cwd=SETUP)
     assert contents() == before
 
 
@@ -162,7 +162,7 @@ def test(program: Path) -> None:
     start_cluster(hosts, balancer)
     crash_the_primary(hosts, switch(valkey))
     back_up_and_restore(hosts, balancer)
-    run("bash", "-ec", page("openssl req"), cwd=SETUP)
+    run("bash", "-ec", block("scaling", "openssl req"), cwd=SETUP)
     run("openssl", "verify", "-CAfile", CA, "-verify_ip", balancer.address, SETUP / "hosts/10.0.0.4/node.crt")
 
 

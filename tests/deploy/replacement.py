@@ -178,7 +178,7 @@ def services(docker_compose: Path) -> None:
 
 def manual(docker_compose: Path) -> None:
     """Runs the compose file of the manual, and the command that it gives for a first key."""
-    section = (SOURCE / "docs/manual/install.md").read_text().partition("## Replace Redis in a compose file")[2]
+    section = (SOURCE / "docs/manual/start.md").read_text().partition("## Replace Redis in a compose file")[2]
     text, commands = re.findall(r"```\w+\n(.*?)```", section, re.DOTALL)[:2]
     file = directory(WORK / "manual", 0) / "compose.yaml"
     file.write_text(text)

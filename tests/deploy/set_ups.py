@@ -76,7 +76,7 @@ def three_shards_with_names_outlast_a_host(hosts: list[Host]) -> None:
 
 
 def a_lost_quorum_is_recovered(hosts: list[Host]) -> None:
-    """Follows small-clusters.md on a replica, whose min-sync-replicas must not stand in the way."""
+    """Follows recovering.md on a replica, whose min-sync-replicas must not stand in the way."""
     folder, named = WORK / "quorum", {host.address: host for host in hosts}
     steps = set_up(named, folder, "", ["primary", "replica", "replica"])
     password = (folder / "secrets/admin.password").read_text().strip()
@@ -113,7 +113,7 @@ def a_lost_quorum_is_recovered(hosts: list[Host]) -> None:
 
 
 def the_recipe_for_one_address_works(hosts: list[Host]) -> None:
-    of_node = "".join(example("forming-a-cluster", "conf", text).text for text in ["cluster-shards 1", "plain-port"])
+    of_node = "".join(example("reference/by-hand", "conf", text).text for text in ["cluster-shards 1", "plain-port"])
     of_balancer = example("reference/clients", "haproxy", "bind").text
     for host in hosts:
         host.reset()

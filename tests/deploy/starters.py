@@ -23,7 +23,7 @@ def hosts(count: int) -> list[Host]:
 
 
 def small_cluster() -> str:
-    return example("forming-a-cluster", "conf", "cluster-shards 1").text
+    return example("reference/by-hand", "conf", "cluster-shards 1").text
 
 
 def any_lines(one: Example) -> None:
@@ -62,14 +62,14 @@ def witness(one: Example) -> None:
 
 
 def first_cluster(_: Example) -> None:
-    login, nodes = block("forming-a-cluster", "password=", secret="5e" * 32), []
+    login, nodes = block("reference/by-hand", "password=", secret="5e" * 32), []
     for host in hosts(3):
-        host.run(login + block("forming-a-cluster", "cluster-announce-ip", address=host.address, cores="1"))
-        host.run(block("forming-a-cluster", "enable --now"))
+        host.run(login + block("reference/by-hand", "cluster-announce-ip", address=host.address, cores="1"))
+        host.run(block("reference/by-hand", "enable --now"))
         nodes += [Node(host, file.read_text()) for file in host.root.glob("etc/ringslot/*.conf")]
     for node in nodes:
         node.await_reply("ping", "PONG")
-    host.run(login + block("forming-a-cluster", "--cluster create"))
+    host.run(login + block("reference/by-hand", "--cluster create"))
     assert len(nodes) == 6
     assert_is_a_cluster(nodes, 3)
 
@@ -162,15 +162,36 @@ def with_the_file_of_redis(one: Example) -> None:
     node.assert_has_its_values()
 
 
+def without_ssh(commands: str) -> str:
+    return re.sub(r"scp -r \S+:", "cp -r ", commands)
+
+
 def files_set_aside(one: Example) -> None:
     primary, former = (start_node(host, "protected-mode no\nappendonly yes\n") for host in hosts(2))
     assert [primary.ask("set", "kept", "value"), former.ask("set", "lost", "value")] == ["OK", "OK"]
     former.ask("replicaof", primary.host.address, "6379")
     former.await_reply("info", "(?s)(?=.*aside_sets:1).*master_link_status:up")
-    in_a_terminal(former.host, re.sub(r"6379/(\S+aside-)\d+", r"\1*", one.text))
+    in_a_terminal(former.host, re.sub(r"aside-\d+", "aside-*", without_ssh(one.text)))
     await_success(former.host, "redis-cli -p 7999 get lost | grep value")
-    former.host.run(block("persistence", "old-backup"))
+    former.host.run(block("persistence", "old-backup").replace(":7000", ":6379"))
     assert primary.ask("mget", "kept", "lost").split() == ["value", "value"]
+
+
+def flush_undone(one: Example) -> None:
+    node = start_node(Host(1), "protected-mode no\nappendonly yes\n")
+    group = "xgroup create jobs workers 0 mkstream"
+    for command in ["set lost value", "set count 5", group, "flushall", "incr count", group]:
+        assert node.ask(*command.split()) in ["OK", "1"], command
+    assert node.host.run(without_ssh(block("recovering", "scp -r"))) == "1\n"
+    (file,) = WORK.glob("flushed/appendonlydir/*.incr.aof")
+    before, _, after = file.read_bytes().partition(b"*1\r\n$8\r\nflushall\r\n")
+    earlier, _, frame = before.rpartition(b"#RS:")
+    file.write_bytes(earlier + frame.partition(b"\n")[2] + after)
+    node.host.run(example("recovering", "inline", "ringslot check flushed").text)
+    in_a_terminal(node.host, one.text)
+    await_success(node.host, "redis-cli -p 7999 get count | grep 6")
+    node.host.run(block("recovering", "flushed/backup").replace(":7000", ":6379"))
+    assert node.ask("mget", "lost", "count").split() == ["value", "6"]
 
 
 def standby(one: Example) -> None:
@@ -186,14 +207,14 @@ def standby(one: Example) -> None:
 
 
 def chart(one: Example) -> None:
-    """Starts the pods' commands on hosts, with the values that the page has set so far. tests/kubernetes has real upgrades."""
-    so_far = "\n".join(it.text for it in configurations(one.page) if it.line <= one.line)
+    """Starts the pods' commands on hosts, with the values that the section has set so far. tests/kubernetes has real upgrades."""
+    so_far = "\n".join(it.text for it in configurations(one.page) if one.heading <= it.line <= one.line)
     settings = re.findall(r"(--set(?:-string)?)[ =](\S+?)=('.*?'|\S+)", so_far)
     values = {name: value.strip("'") for _, name, value in settings}
     objects = render([f"{option}={name}={values[name]}" for option, name, _ in settings] + ["auth.password=PASSWORD"])
     text = objects["ConfigMap", "shop-ringslot"]["data"]["ringslot.conf"].replace("dir /data", "dir /var/lib")
     if "existingSecret" in values:
-        secret = with_secret(example("kubernetes", "conf", "masteruser").text)
+        secret = with_secret(example("reference/chart", "conf", "masteruser").text)
     else:
         secret = base64.b64decode(objects["Secret", "shop-ringslot"]["data"]["secret.conf"]).decode()
     spec = objects["StatefulSet", "shop-ringslot"]["spec"]
@@ -216,5 +237,5 @@ def chart(one: Example) -> None:
     if has_one_address:
         for node in nodes:
             node.await_reply("-p 6380 mset a 1 b 2", "^OK$")
-    if one.page == "growing":
-        await_success(pods[0], "echo PASSWORD | " + block("growing", "kubectl exec").partition(" -- ")[2])
+    if "oneAddress" in values:
+        await_success(pods[0], "echo PASSWORD | " + block("kubernetes", "ringslot status").partition(" -- ")[2])

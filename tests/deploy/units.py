@@ -8,7 +8,7 @@ from manual import block
 
 CONFIG = "/etc/ringslot/ringslot.conf"
 INSTALL = "apt-get install --yes /mnt/*.deb"
-BY_HAND = "forming-a-cluster"
+BY_HAND = "reference/by-hand"
 # The start of each shell on a machine of the cluster.
 SHELL = f"export REDISCLI_AUTH=secret; secret={'5e' * 32}; cd /root; "
 
@@ -51,7 +51,7 @@ def the_timer_takes_backups(machine: Machine) -> None:
     settings = f'BACKUP_OPTIONS="--from 127.0.0.1:6379 --copy-to :local:{state}/copies"\nBACKUP_KEEP=1'
     machine.run(f"umask 077; echo '{settings}' > /etc/default/ringslot-backup")
     for _ in range(2):
-        machine.run(block("backup", "enable --now"))
+        machine.run(block("reference/storage", "enable --now"))
     assert "03:15:00" in machine.run("TZ=UTC systemctl list-timers ringslot-backup.timer")
     (copy,) = machine.run(f"ls {state}/copies").split()
     machine.run(f"ringslot check {state}/copies/{copy}; runuser -u nobody cat {state}/backup.prom")
@@ -62,7 +62,7 @@ def a_named_directory_counts_or_is_refused(machine: Machine) -> None:
     machine.run("install -d -m 750 -o redis -g redis /var/lib/redis; mv /var/lib/ringslot/dump.rdb /var/lib/redis")
     assert_refuses(machine, "dir /var/tmp", "PrivateTmp")
     assert_refuses(machine, "dir /var/lib/redis", "ReadWritePaths=/var/lib/redis")
-    machine.run(block("install", "ReadWritePaths"))
+    machine.run(block("reference/install", "ReadWritePaths"))
     assert machine.run("redis-cli get hello") == "world"
     assert machine.run("redis-cli save") == "OK"
     machine.run("systemctl stop ringslot; mv /var/lib/redis/dump.rdb /var/lib/ringslot")
@@ -106,7 +106,7 @@ def one_service(installation: Path) -> None:
 
 def assert_cluster_is_whole(machine: Machine) -> None:
     machine.wait_for(SHELL + block(BY_HAND, "grep cluster_state"), "cluster_state:ok", 6)
-    machine.wait_for(SHELL + block(BY_HAND, "grep master_link_status"), "master_link_status:up", 3)
+    machine.wait_for(SHELL + block(BY_HAND, "6379 info replication"), "master_link_status:up", 3)
 
 
 def first_cluster(installation: Path) -> None:
@@ -129,7 +129,7 @@ def first_cluster(installation: Path) -> None:
             machine.run(block("upgrading", "apt-get", package="'--reinstall /mnt/*.deb'"))
         third.run(SHELL + "install -D bin/ringslot target/release/ringslot\n" + block("upgrading", "ringslot.previous"))
         for machine in machines:
-            machine.run(block("upgrading", "systemctl restart"))
+            machine.run(block(BY_HAND, "systemctl restart"))
         assert_cluster_is_whole(first)
         for machine in [second, third]:
             machine.reboot()

@@ -61,17 +61,17 @@ struct Cluster {
 #[test]
 #[ignore = "needs Redis: make test-all"]
 fn the_commands_of_the_pages_work() {
-    let pages = ["forming-a-cluster", "scaling", "backup", "upgrading"].map(Page::read);
-    let [first, scaling, backup, upgrading] = &pages;
-    let mut cluster = first_cluster(first);
-    cluster.under_writes("adding", |cluster| add_machine(cluster, first, scaling));
-    fix_open_slot(&mut cluster, scaling);
+    let pages = ["reference/by-hand", "reference/storage", "upgrading"].map(Page::read);
+    let [by_hand, backup, upgrading] = &pages;
+    let mut cluster = first_cluster(by_hand);
+    cluster.under_writes("adding", |cluster| add_machine(cluster, by_hand));
+    fix_open_slot(&mut cluster, by_hand);
     back_up_and_restore(&mut cluster, backup);
-    cluster.under_writes("removing", |cluster| remove_machine(cluster, scaling));
+    cluster.under_writes("removing", |cluster| remove_machine(cluster, by_hand));
     check_stopped_node(&mut cluster, backup);
-    cluster.under_writes("upgrading", |cluster| upgrade(cluster, first, upgrading));
-    forget_lost_node(&mut cluster, scaling);
-    cluster.under_writes("restarting", |cluster| restart_without_replica(cluster, first, upgrading));
+    cluster.under_writes("upgrading", |cluster| upgrade(cluster, by_hand, upgrading));
+    forget_lost_node(&mut cluster, by_hand);
+    cluster.under_writes("restarting", |cluster| restart_without_replica(cluster, by_hand));
     pages.iter().for_each(Page::assert_all_were_run);
 }
 
@@ -111,9 +111,9 @@ fn first_cluster(page: &Page) -> Cluster {
     cluster
 }
 
-fn add_machine(cluster: &mut Cluster, first: &Page, page: &Page) {
+fn add_machine(cluster: &mut Cluster, page: &Page) {
     assert_eq!(cluster.machine(1).run(page.block("list")).lines().count(), 6);
-    cluster.set_up_machine(4, first);
+    cluster.set_up_machine(4, page);
     let operator = cluster.machine(1);
     operator.run(page.block("add a primary"));
     operator.run_until(page.block("who knows the new node"), "master", 7);
@@ -194,12 +194,12 @@ fn check_stopped_node(cluster: &mut Cluster, page: &Page) {
     assert!(report.contains("dump.rdb") && report.contains(".incr.aof"), "{report}");
 }
 
-fn upgrade(cluster: &mut Cluster, first: &Page, page: &Page) {
+fn upgrade(cluster: &mut Cluster, page: &Page, guide: &Page) {
     cluster.machine(1).run(page.block("check"));
     for host in 1..=3 {
         let machine = cluster.machine(host);
-        machine.run(page.block("install"));
-        machine.run(first.block("install the unit"));
+        machine.run(guide.block("install"));
+        machine.run(page.block("install the unit"));
         assert_eq!(machine.releases(), ["old", "old"]);
     }
     (1..=3).for_each(|host| restart_replica(cluster, page, (host, 6380)));
@@ -240,12 +240,12 @@ fn forget_lost_node(cluster: &mut Cluster, page: &Page) {
     assert_eq!(cluster.agreed_layout().len(), 5);
 }
 
-fn restart_without_replica(cluster: &mut Cluster, first: &Page, page: &Page) {
+fn restart_without_replica(cluster: &mut Cluster, page: &Page) {
     let layout = cluster.agreed_layout();
     let has_replica = |of: SocketAddr| layout.values().any(|role| *role == Role::Replica { of });
     let lone = (1..=3).find(|&host| !has_replica(cluster.address((host, 6380))));
     cluster.machine(lone.expect("the lost node was a replica")).run(page.block("restart"));
-    cluster.machine(1).run_until(first.block("state"), "cluster_state:ok", 5);
+    cluster.machine(1).run_until(page.block("state"), "cluster_state:ok", 5);
 }
 
 #[track_caller]
