@@ -58,7 +58,7 @@ add_documents() {
     cp -r --parents deploy/{helm,monitoring,haproxy.cfg,one-address.yaml,six-nodes.yaml,ringslot.service,seccomp.json} \
         deploy/ringslot-backup.{service,timer} examples/{README.md,*/*.py,*/*.cjs} "$documents"
     find "$documents" -name '*.md' -exec sed -i -E 's,\]\(((\.\./)*)docs/,](\1,g' {} +
-    find "$documents"/{manual,internals} -name '*.md' -exec sed -i 's,](\.\./\.\./,](../,g' {} +
+    find "$documents"/{manual,reference,internals} -name '*.md' -exec sed -i 's,](\.\./\.\./,](../,g' {} +
     drop_dead_links "$documents"
     {
         printf 'Ringslot may be used under the MIT license, which follows, or under the Apache License 2.0, which is in\n'

@@ -1,6 +1,6 @@
 //! The benchmark program: what Ringslot costs, beside what Redis and Valkey cost.
 //!
-//! `benches/run` builds and starts this program, and `docs/manual/performance.md` holds the current figures. Each subcommand
+//! `benches/run` builds and starts this program, and `docs/reference/measurements.md` holds the current figures. Each subcommand
 //! is a file in `measurements`. Servers and simple clients are those of the black-box suites (`ringslot_tests`), so a server
 //! that fails ends the program with a panic that shows its log.
 

@@ -58,7 +58,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Sync commit waits on {{ $labels.instance }}: {{ $labels.reason }}"
-          description: docs/manual/sync-commit.md tells what to do for each reason.
+          description: docs/reference/messages.md tells what to do for each reason.
 
       - alert: RingslotSingleCopy
         expr: ringslot_sync_commit_members{job=~".*ringslot.*"} == 1 and ringslot_sync_commit_leads == 1
@@ -196,7 +196,7 @@ groups:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within a week"
           description: Renew it. The node reads new files without a restart.
 
-      # node_exporter serves the first metric, and kube-state-metrics the others: see docs/manual/backup.md. The hours suit daily backups.
+      # node_exporter serves the first metric, and kube-state-metrics the others: see docs/manual/persistence.md. The hours suit daily backups.
       - alert: RingslotBackupTooOld
         expr: |
           time() - (

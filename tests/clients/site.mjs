@@ -10,26 +10,26 @@ const { chromium } = load("playwright-core");
 const RESULTS = 3;
 /** Each question, with the pages of docs/manual that answer it. One of them must be among the first results. */
 const QUESTIONS = [
-  ["How do I back up the cluster?", "backup"],
-  ["restore from backup", "backup"],
+  ["How do I back up the cluster?", "persistence"],
+  ["restore from backup", "persistence"],
   ["How do I add a node?", "scaling"],
   ["remove a node from the cluster", "scaling"],
   ["How do I upgrade without downtime?", "upgrading"],
   ["rotate TLS certificate", "rotating"],
-  ["create a user with a password", "users"],
+  ["create a user with a password", "security"],
   ["set maxmemory", "memory"],
   ["why are keys evicted", "memory"],
-  ["turn on compression", "compression"],
+  ["turn on compression", "memory"],
   ["Prometheus metrics and alerts", "monitoring"],
-  ["readiness probe", "health"],
+  ["readiness probe", "monitoring"],
   ["install the Helm chart", "kubernetes"],
-  ["migrate from ElastiCache", "mirror"],
-  ["manual failover", "replication"],
-  ["CLUSTERDOWN error", "troubleshooting"],
+  ["migrate from ElastiCache", "migrating"],
+  ["manual failover", "failover"],
+  ["CLUSTERDOWN error", "recovering"],
   ["enable AOF", "persistence"],
-  ["disk is full", "persistence", "troubleshooting"],
-  ["how many cores", "cores"],
-  ["run in Docker", "install"],
+  ["disk is full", "recovering"],
+  ["how many cores", "memory"],
+  ["run in Docker", "start"],
 ];
 
 const browser = await waitFor("the browser", chromium.launch({ executablePath: process.env.CHROMIUM, args: ["--disable-gpu"] }));

@@ -29,7 +29,7 @@ def assert_links_lead_somewhere(folder: Path) -> None:
     assert not [(page, to) for page, to in links if not (page.parent / to).exists()]
     # Only links into the source may have become plain text.
     for name in ["ringslot.conf", "CHANGELOG.md", "console.png", "alerts.yaml", "cluster-bus.md", "connection.py"]:
-        assert any(page.parent.name == "manual" and to.endswith(name) for page, to in links), name
+        assert any(page.parent.name in ["manual", "reference"] and to.endswith(name) for page, to in links), name
     assert any(page.name == "CHANGELOG.md" and to.endswith("upgrading.md") for page, to in links)
 
 

@@ -2,7 +2,7 @@
 //!
 //! The subject answers as Redis 7.2, without bugs that later releases of Redis have fixed. The reference may
 //! be older. Each difference names the release that ended it. With a reference of that release, only the differences in
-//! docs/manual/compatibility.md are left, and everything else has to be equal. With an older reference, a difference is
+//! docs/reference/differences.md are left, and everything else has to be equal. With an older reference, a difference is
 //! handled in one of these ways:
 //!
 //! ```text

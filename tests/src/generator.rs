@@ -140,7 +140,7 @@ impl Group {
 }
 
 /// A setting that is chosen once for a sequence: Redis keeps it with each list, and Ringslot does not
-/// (docs/manual/compatibility.md).
+/// (docs/reference/differences.md).
 const LIST_SETTING: (&str, &str, &[&str]) =
     ("list-max-listpack-size", "-2", &["-2", "-2", "-1", "-5", "3", "20", "1"]);
 /// Settings that change encodings: the name, the default, and other values for sequences.
@@ -432,7 +432,7 @@ impl Generator {
             74 => exact(vec![
                 b"OBJECT".to_vec(),
                 // The case files test REFCOUNT: here a small integer that COPY made counts as shared
-                // (docs/manual/compatibility.md).
+                // (docs/reference/differences.md).
                 self.one_of(&["ENCODING", "encoding", "FREQ", "NOSUCH"]),
                 k,
             ]),

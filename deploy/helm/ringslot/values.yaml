@@ -9,7 +9,7 @@ image:
   pullSecrets: []
 
 # For programs that know no cluster: the Service looks like a standalone Redis, and leads to the primary through failovers.
-# There is one shard then, with two replicas or more. See docs/manual/one-address.md.
+# There is one shard then, with two replicas or more. See docs/manual/connecting.md.
 oneAddress: false
 
 # The cluster is founded with these numbers, and grows when they are raised. It has shards * (1 + replicasPerShard) pods.
@@ -19,7 +19,7 @@ replicasPerShard: 1
 pods: 0
 
 # With true, neither a failover nor a power loss loses an acknowledged write. The nodes get what `ringslot init` writes: sync commit,
-# `appendfsync always`, and `min-sync-replicas 1` if a shard has two replicas. docs/manual/sync-commit.md has the cost.
+# `appendfsync always`, and `min-sync-replicas 1` if a shard has two replicas. docs/manual/failover.md has the cost.
 # Unless you set it, it is true for a new installation that has volumes, and an upgrade keeps what the release has.
 # `helm template` and Argo CD take every release for a new one.
 # durable: true
@@ -33,7 +33,7 @@ syncCommit: {}
   # replicasPerShard is 2 or more.
   # minReplicas: 1
 
-# Values that are seldom used are compressed in memory. docs/manual/compression.md has the gain and the cost.
+# Values that are seldom used are compressed in memory. docs/manual/memory.md has the gain and the cost.
 compression: false
 
 # Whether two pods may share a host if there is no other place (`preferred`), or never (`required`).
@@ -70,7 +70,7 @@ serviceMonitor:
   # The labels by which your Prometheus selects its ServiceMonitors, such as {release: prometheus}.
   labels: {}
 
-# docs/manual/backup.md describes backups by schedule.
+# docs/manual/persistence.md describes backups by schedule.
 backup:
   # A remote of rclone, such as s3://bucket. With it, a CronJob copies backups to the folder NAMESPACE/RELEASE there.
   to: ""

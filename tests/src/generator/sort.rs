@@ -1,7 +1,7 @@
 //! Makes random SORT and SORT_RO commands.
 //!
 //! SORT reads the lists and sets of their groups. Its sorted set is its own, because in Redis SORT changes the encoding
-//! of a sorted set to the large one, and here it does not (docs/manual/compatibility.md). Patterns name keys with the same
+//! of a sorted set to the large one, and here it does not (docs/reference/differences.md). Patterns name keys with the same
 //! hash tag and others. On a server with several cores, the others may be on another core than the sorted key.
 
 use super::{Args, Generator};

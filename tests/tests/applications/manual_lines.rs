@@ -1,5 +1,5 @@
 //! Runs the manual's lines for clients with the real libraries, at the ports that the manual names. tests/deploy/growing.py runs that of
-//! growing.md.
+//! scaling.md.
 
 use std::fs;
 use std::net::TcpStream;

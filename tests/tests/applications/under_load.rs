@@ -1,7 +1,7 @@
 //! Tests clusters whose nodes crash or are replaced while redis-py and ioredis read and write.
 //!
 //! With `RINGSLOT_REPLACED_KEYS=1000000`, the replaced nodes have this number of keys. With `--nocapture`, the clients
-//! print the longest time between two writes. The function [`replace`] does the steps of `docs/manual/coming-from-redis.md`.
+//! print the longest time between two writes. The function [`replace`] does the steps of `docs/manual/migrating.md`.
 
 mod databases;
 

@@ -100,7 +100,7 @@ fn every_option_of_every_command_comes_up_in_random_sequences() {
         for sub in field("subcommands").map_or(&[][..], |subcommands| subcommands.items()).chunks(2) {
             options.extend(sub[0].text().split('|').nth(1).map(str::to_ascii_uppercase));
         }
-        // A small integer that COPY made counts as shared here (docs/manual/compatibility.md).
+        // A small integer that COPY made counts as shared here (docs/reference/differences.md).
         options.retain(|option| option != "REFCOUNT");
         missing.extend(
             options.into_iter().filter(|option| !words.contains(option)).map(|o| format!("{name} {o}")),

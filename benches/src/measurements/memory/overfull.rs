@@ -58,7 +58,7 @@ fn ask_without_reading(server: &Server, clients: &mut [Client]) {
 /// One client writes values of all types, up to `--rate` megabytes a second. Every other minute they are strings of one size,
 /// so that the blocks that eviction frees do not fit the new values. Other clients ask for a value and never read; they come
 /// back when `maxmemory-clients` has closed them. The program exits with 1 if the process has ever taken more than
-/// docs/manual/compatibility.md promises.
+/// docs/reference/differences.md promises.
 #[derive(clap::Args)]
 pub struct Options {
     /// How long the clients write

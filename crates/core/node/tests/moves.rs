@@ -35,5 +35,5 @@ fn an_element_may_go_to_another_meanwhile_but_not_be_lost() {
             break;
         }
     }
-    assert!(taken_by_another > 0, "then docs/manual/compatibility.md says too much");
+    assert!(taken_by_another > 0, "then docs/reference/differences.md says too much");
 }

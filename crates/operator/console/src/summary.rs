@@ -1,6 +1,6 @@
 //! The overview of the console, for `ringslot status`.
 //!
-//! Scripts read the JSON of a [`Summary`], so its fields keep their names and meanings. docs/manual/status.md lists them.
+//! Scripts read the JSON of a [`Summary`], so its fields keep their names and meanings. docs/reference/metrics.md lists them.
 
 mod terminal;
 

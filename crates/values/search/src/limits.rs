@@ -1,4 +1,4 @@
-//! The limits of definitions, documents and queries. docs/manual/search.md lists them.
+//! The limits of definitions, documents and queries. docs/reference/search.md lists them.
 
 use crate::error::{Error, Result};
 
