@@ -19,7 +19,7 @@
 //! 4. The changes that a core makes by itself are numbered by the same counter (rule R1), so they are in one order with
 //!    the entries.
 //!
-//! `tests/order.rs` checks all this with a model checker.
+//! `tests/model` checks all this with a model checker.
 //!
 //! Not here: the rings, and what a core does with its share.
 

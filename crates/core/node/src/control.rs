@@ -8,10 +8,10 @@
 //! ```
 
 use crate::ids::ConnId;
-use crate::large_values::migrate::{Shipment, Shipped};
-use crate::message::Cut;
-use crate::replication::errand::{Errand, Ran};
-use crate::replication::loading::{LoadPart, Loaded};
+use crate::message::errand::{Errand, Ran};
+use crate::message::load::{LoadPart, Loaded};
+use crate::message::migrate::{Shipment, Shipped};
+use crate::message::tour::Cut;
 use commands::facts::{ProcessFacts, ReplicationFacts};
 use commands::subscribers::Push;
 use commands::{CommandError, Published, Run, Session, Table};

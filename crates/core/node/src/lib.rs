@@ -8,9 +8,10 @@
 //!                                                       '-- not now: the batch is parked (`waits`)
 //! ```
 //!
-//! Each subject has one folder. Ids, messages and the outbox lie below them. `core` lies above: it gives each subject the parts of
-//! the core that this needs, and runs the commands that it lets go on. Only `order`, `loans` and `tours` take the whole `Core`, because
-//! they run commands in the middle of their own steps, and a command may begin any of the three.
+//! Each subject has one folder. Below the subjects lie the ids, the state of a `connection`, each `message`, `control`, `output` and the
+//! outbox: these import no subject. `core` lies above: it gives each subject the parts of the core that this needs, and runs the
+//! commands that it lets go on. Only `order`, `loans` and `tours` take the whole `Core`, because they run commands in the middle of
+//! their own steps, and a command may begin any of the three. `tests/tests/docs/layers.rs` checks this.
 //!
 //! | folder | subject |
 //! |---|---|
@@ -26,8 +27,9 @@
 //! `server` drives it with real rings and clocks, `sim` with simulated ones; neither decides anything.
 //! The rules R1..R15 named in comments are those of docs/internals/architecture.md.
 
-pub mod blocking;
-pub mod clients;
+mod blocking;
+mod clients;
+mod connection;
 pub mod control;
 mod core;
 mod flow;
@@ -48,30 +50,31 @@ mod searches;
 mod tours;
 pub mod waits;
 
-pub use crate::clients::inquiry::{Answer, Inquiry};
+pub use crate::clients::inquiry::Inquiry;
 pub use crate::control::{
     ControlRequest, FromControl, HeldBy, PartReply, PartRequest, ToAdmin, ToCluster, ToControl,
     ToReplication, WritesHeld,
 };
 pub use crate::core::{Core, Setup};
 pub use crate::flow::limit::ClientMemory;
-pub use crate::large_values::migrate::{Shipment, Shipped};
 pub use crate::memory::evict::Elsewhere;
-pub use crate::output::{Output, Replies};
+pub use crate::message::errand::{Errand, Ran};
+pub use crate::message::lane::{Lane, Pick};
+pub use crate::message::load::{KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded};
+pub use crate::message::migrate::{Shipment, Shipped};
+pub use crate::message::relocation::Newcomer;
+pub use crate::output::{Answer, Output, Replies};
 pub use crate::pushes::Post;
-pub use crate::relocation::{Newcomer, Relocation};
-pub use crate::replication::errand::{Errand, Ran};
-pub use crate::replication::lane::{Lane, Pick};
-pub use crate::replication::loading::{
-    KeysHere, LoadError, LoadFormat, LoadPart, LoadState, Loaded, MAX_STRING,
-};
+pub use crate::relocation::Relocation;
+pub use crate::replication::loading::MAX_STRING;
 pub use ::replication::log::Sealed;
 pub use commands::Now;
 pub use engine::{
     BusLoad, Random, SNAPSHOT_AHEAD, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally,
 };
 pub use ids::ConnId;
-pub use message::{Cut, Message};
+pub use message::Message;
+pub use message::tour::Cut;
 pub use order::share::Share;
 
 /// Milliseconds between two calls of [`Core::handle_timer`].

@@ -1,11 +1,11 @@
 //! What a core asks of its shell, beside sending replies and messages.
 
-use crate::clients::inquiry::Answer;
 use crate::ids::ConnId;
-use crate::relocation::Newcomer;
+use crate::message::relocation::Newcomer;
 use cluster::LogLevel;
+use commands::report::Report;
 use replication::sync::Shown;
-use resp::Segments;
+use resp::{Reply, Segments};
 
 /// A request to the shell.
 #[derive(Debug)]
@@ -75,4 +75,13 @@ pub struct Replies {
     pub is_relayed: bool,
     /// Whether they are the first that go to that node on this connection.
     pub begins_relay: bool,
+}
+
+/// The answer to an [`Inquiry`].
+#[derive(Debug)]
+pub enum Answer {
+    /// The replies, one after the other.
+    Replies(Reply),
+    /// The node's report.
+    Report(Report),
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     LATENCY HISTOGRAM                        all calls of each command       from the cores, as INFO latencystats
-//!     LATENCY LATEST, HISTORY, GRAPH, DOCTOR   single events that took long    from `events.rs`
+//!     LATENCY LATEST, HISTORY, GRAPH, DOCTOR   single events that took long    from `latency_events.rs`
 //! ```
 //!
 //! Not here: who measures (`engine` for commands, `node` and the shell for the rest).

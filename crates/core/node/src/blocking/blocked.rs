@@ -8,9 +8,9 @@
 //!
 //! Not here: the queues of tickets (`waiters.rs`); running the commands (`core/blocking.rs`). Pure: no messages.
 
-use crate::blocking::waiters::{WaitId, WaitedKey};
 use crate::ids::ConnId;
-use crate::message::KeyWait;
+use crate::message::batch::KeyWait;
+use crate::message::waiters::{WaitId, WaitedKey};
 use slot::Slot;
 use std::collections::{BTreeSet, HashMap};
 

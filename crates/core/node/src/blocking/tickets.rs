@@ -26,11 +26,12 @@
 //! Not here: running the command of a client that is served (`core/blocking.rs`).
 
 use crate::blocking::blocked::Blocked;
-use crate::blocking::waiters::{Ticket, WaitId, WaitedKey, Waiters};
-use crate::clients::connection::{Connection, Connections, Missed, Whereabouts};
+use crate::connection::{Connection, Connections, Missed, Whereabouts};
 use crate::control::ToReplication;
 use crate::ids::{ConnId, Names};
-use crate::message::{Batch, Claim, ClaimOutcome, Claimed, KeyWait, Message};
+use crate::message::batch::{Batch, KeyWait};
+use crate::message::waiters::{Ticket, WaitId, WaitedKey, Waiters};
+use crate::message::{Claim, ClaimOutcome, Claimed, Message};
 use crate::outbox::Outbox;
 use crate::pushes::Pushes;
 use commands::CommandError;

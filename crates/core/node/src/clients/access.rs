@@ -8,7 +8,7 @@
 //!
 //! Not here: the links of replicas and imports, whose sockets the control plane has.
 
-use crate::clients::connection::{Connection, Connections, Whereabouts, select};
+use crate::connection::{Connection, Connections, Whereabouts, select};
 use crate::ids::ConnId;
 use crate::outbox::Outbox;
 use crate::table;

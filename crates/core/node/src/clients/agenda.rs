@@ -1,9 +1,9 @@
 //! The connections for which a core has work: commands to run, or replies to send.
 
-use crate::clients::connection::Connection;
 use crate::clients::ending::free_buffer;
+use crate::connection::Connection;
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use engine::Engine;
 use std::collections::VecDeque;
 

@@ -1,7 +1,7 @@
 //! Closes a connection, and frees its buffers. `stage.rs` has the states between an open connection and its end.
 
-use crate::clients::connection::{Connection, Whereabouts};
-use crate::clients::stage::Stage;
+use crate::connection::stage::Stage;
+use crate::connection::{Connection, Whereabouts};
 use crate::outbox::Outbox;
 use crate::output::Output;
 use crate::table;

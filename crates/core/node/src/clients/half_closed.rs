@@ -14,10 +14,10 @@
 
 use crate::TICK_MS;
 use crate::clients::agenda::Agenda;
-use crate::clients::connection::{Connection, Connections, Whereabouts, select};
-use crate::clients::stage::Stage;
+use crate::connection::stage::Stage;
+use crate::connection::{Connection, Connections, Whereabouts, select};
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use crate::outbox::Outbox;
 use crate::output::Output;
 use crate::replication::hand_over::{end_of_wait, is_blocked};

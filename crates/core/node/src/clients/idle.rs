@@ -1,6 +1,6 @@
 //! Clients of which nothing is heard: `timeout` closes idle ones, and the soft limit of `client-output-buffer-limit` slow readers.
 
-use crate::clients::connection::{Connection, Connections, select};
+use crate::connection::{Connection, Connections, select};
 use crate::ids::ConnId;
 use crate::outbox::Outbox;
 use crate::output::Output;

@@ -8,14 +8,14 @@
 //! 2. A report is the tour of `INFO everything` without its last step. It passes every gate, and counts as no command.
 
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use crate::outbox::Outbox;
+use crate::output::Answer;
 use crate::{Errand, Output};
-use commands::report::Report;
 use commands::{Gathered, Session};
 use engine::{Engine, How};
 use relay::BuildIdHasher;
-use resp::{OwnedBatch, Reply};
+use resp::OwnedBatch;
 use std::collections::HashMap;
 
 /// A question of the admin port.
@@ -25,15 +25,6 @@ pub enum Inquiry {
     Commands(Box<Session>, OwnedBatch),
     /// The node's report.
     Report,
-}
-
-/// The answer to an [`Inquiry`].
-#[derive(Debug)]
-pub enum Answer {
-    /// The replies, one after the other.
-    Replies(Reply),
-    /// The node's report.
-    Report(Report),
 }
 
 /// The inquiries that wait for the control plane.

@@ -1,6 +1,6 @@
 //! The clients of one core, as CLIENT LIST, KILL, PAUSE see them.
 
-use crate::clients::connection::{Connection, Connections, Whereabouts};
+use crate::connection::{Connection, Connections, Whereabouts};
 use crate::ids::ConnId;
 use commands::Now;
 use commands::exec::{ClientRow, ClientTraffic, Clients};

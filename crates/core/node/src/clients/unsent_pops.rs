@@ -10,51 +10,19 @@
 //! 3. A client that has closed its sending side may still read. It counts as gone only if all its commands have run, and it has closed
 //!    while it waited, or has waited for long since.
 
-use crate::clients::connection::Connection;
+use crate::connection::Connection;
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
+use crate::message::errand::Errand;
 use crate::outbox::Outbox;
-use crate::replication::errand::Errand;
 use cluster::LogLevel;
 use commands::Session;
-use commands::pops::Pops;
 use engine::Engine;
 
 /// A client that will read closes within so many microseconds of its last command, as `nc` does.
 const CLOSES_WITHIN_US: u64 = 20_000;
 /// For how many microseconds the pops of such a client may be held.
 const PATIENCE_US: u64 = 1_000_000;
-
-/// The pops whose replies the shell holds.
-#[derive(Debug, Default)]
-pub struct HeldPops {
-    pops: Pops,
-    since_us: u64,
-}
-
-impl HeldPops {
-    /// Takes the pops of a session, whose replies go to the shell. Returns whether there are any.
-    #[inline]
-    pub(crate) fn take_from(&mut self, session: &mut Session, engine: &Engine) -> bool {
-        let has_pops = !session.pops.is_empty();
-        if has_pops {
-            self.pops.append(&mut session.pops);
-            self.since_us = engine.now().unix_us;
-        }
-        has_pops
-    }
-
-    /// Forgets the pops, because their replies leave.
-    pub(crate) fn release(&mut self) {
-        self.pops.truncate(0);
-    }
-
-    /// Returns the bytes that the pops take.
-    #[inline]
-    pub(crate) fn memory(&self) -> usize {
-        self.pops.memory()
-    }
-}
 
 impl Connection {
     /// Rule 3: returns whether a client that closes its sending side at this moment gives up its pops.

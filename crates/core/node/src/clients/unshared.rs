@@ -1,6 +1,6 @@
 //! The connections whose replies wait until a ledger has their changes: of libraries with `config-cluster`, and of indexes.
 
-use crate::clients::connection::Connection;
+use crate::connection::Connection;
 use crate::ids::ConnId;
 use std::collections::HashSet;
 

@@ -2,11 +2,11 @@
 //! [`Core::put_back`] then lets each subject have its say.
 
 use super::Core;
-use crate::clients::connection::Connection;
 use crate::clients::ending::free_buffer;
-use crate::clients::stage::Stage;
 use crate::clients::{access, half_closed, idle};
-use crate::flow::ReplyMemory;
+use crate::connection::Connection;
+use crate::connection::flow::ReplyMemory;
+use crate::connection::stage::Stage;
 use crate::ids::ConnId;
 use crate::output::{Output, Replies};
 use commands::subscribers::Seat;

@@ -2,13 +2,13 @@
 
 use super::Core;
 use crate::clients::access;
-use crate::clients::connection::Whereabouts;
+use crate::connection::Whereabouts;
 use crate::control::{FromControl, ToAdmin, ToCluster, ToReplication};
 use crate::ids::ConnId;
+use crate::message::relocation::Via;
 use crate::output::Output;
 use crate::pushes::deliver;
 use crate::pushes::hearing::Waiter;
-use crate::relocation::missed_pushes::Via;
 use crate::replication::{cut, lost_slots};
 use crate::searches::Searches;
 use crate::waits::Event;

@@ -1,10 +1,11 @@
 //! Gives flow control (`crate::flow`) its events, and carries out its verdicts.
 
 use super::Core;
-use crate::clients::connection::{Connection, Whereabouts};
 use crate::clients::idle;
+use crate::connection::flow::Deferred;
+use crate::connection::pace::{Cause, Moved, Verdict};
+use crate::connection::{Connection, Whereabouts};
 use crate::flow::limit::ClientMemory;
-use crate::flow::{Cause, Deferred, Moved, Verdict};
 use crate::ids::ConnId;
 use cluster::LogLevel;
 use resp::OwnedBatch;

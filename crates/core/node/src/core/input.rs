@@ -11,14 +11,14 @@
 //! 2. Flow control (`crate::flow`) decides whether its commands may run, and whether it is read.
 
 use super::Core;
-use crate::clients::connection::{BigValue, Connection, Share, Whereabouts};
 use crate::clients::ending::free_buffer;
-use crate::clients::presence::Delay;
 use crate::clients::scratch::Scratch;
+use crate::connection::pace::Cause;
+use crate::connection::{BigValue, Connection, Share, Whereabouts};
 use crate::core::plan::Detour;
-use crate::flow::Cause;
 use crate::ids::ConnId;
-use crate::loans::mixed::Mixed;
+use crate::message::batch::Mixed;
+use crate::message::presence::Delay;
 use crate::output::Output;
 use crate::replication::log_backlog;
 use crate::table;

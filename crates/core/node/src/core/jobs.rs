@@ -3,7 +3,8 @@
 use super::Core;
 use crate::large_values::jobs::{self, Action};
 use crate::large_values::prepare::Preparation;
-use crate::message::{Batch, Message, Work};
+use crate::message::Message;
+use crate::message::batch::{Batch, Work};
 use crate::waits::{Event, Queue, Wait};
 use commands::Steps;
 use commands::later::Restoring;

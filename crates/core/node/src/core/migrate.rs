@@ -3,8 +3,10 @@
 use super::Core;
 use crate::control::ToAdmin;
 use crate::ids::ConnId;
-use crate::large_values::migrate::{Action, Context, Ending, Moving, Shipped};
-use crate::message::{Batch, Message, Work};
+use crate::large_values::migrate::{Action, Context, Ending};
+use crate::message::Message;
+use crate::message::batch::{Batch, Work};
+use crate::message::migrate::{Moving, Shipped};
 use crate::waits::{Event, Queue, Wait};
 use commands::Session;
 use commands::migrate::Migration;

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!     begin_turn(now)
-//!       handle_share, catch_up   after input was taken, and before it runs (`order.rs`)
+//!       handle_share, catch_up   after input was taken, and before it runs (`order`)
 //!       handle_accepted | handle_received | handle_big_received | handle_sent | handle_half_closed | handle_closed
 //!       handle_message (answers first) | handle_control | handle_timer
 //!     run_runnable              connections whose input was longer than a turn's share
@@ -41,15 +41,14 @@ mod travel;
 mod wait;
 
 use crate::blocking::blocked::Blocked;
-use crate::blocking::waiters::Waiters;
 use crate::clients::agenda::Agenda;
 use crate::clients::cluster_cache::ClusterCache;
-use crate::clients::connection::Connections;
 use crate::clients::half_closed::Lingering;
 use crate::clients::inquiry::{self, Inquiry};
 use crate::clients::listing;
 use crate::clients::scratch::Scratch;
 use crate::clients::spare::SpareBuffers;
+use crate::connection::Connections;
 use crate::control::{ToAdmin, ToControl, ToReplication};
 use crate::flow::FlowControl;
 use crate::flow::limit::ClientLimit;
@@ -59,7 +58,9 @@ use crate::large_values::huge_slots::HugeSlots;
 use crate::large_values::migrate::Migrations;
 use crate::loans::Loans;
 use crate::memory::Memory;
-use crate::message::{Batch, Message};
+use crate::message::Message;
+use crate::message::batch::Batch;
+use crate::message::waiters::Waiters;
 use crate::order::{self, divide};
 use crate::outbox::Outbox;
 use crate::output::Output;

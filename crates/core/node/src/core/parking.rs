@@ -2,7 +2,8 @@
 
 use super::Core;
 use crate::message::Message;
-use crate::parking::{COORDINATOR, Instruction, Progress, Slices};
+use crate::message::parking::{Instruction, Progress};
+use crate::parking::{COORDINATOR, Slices};
 use crate::waits::Event;
 use slot::Homes;
 

@@ -2,9 +2,9 @@
 
 use super::Core;
 use crate::blocking::tickets::replace_arguments;
-use crate::clients::connection::Whereabouts;
+use crate::connection::Whereabouts;
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use crate::plain::{self, Leaver, RouteChange, follow};
 use cluster::{LogLevel, PlainRoute};
 use engine::PlainGate;

@@ -1,15 +1,15 @@
 //! The moments at which a core delivers pushes. `crate::pushes::deliver` has the rules, which are cited here.
 
 use super::Core;
-use crate::clients::connection::{Connection, Whereabouts, select};
 use crate::clients::scratch::Scratch;
+use crate::connection::{Connection, Whereabouts, select};
 use crate::control::ToCluster;
 use crate::ids::ConnId;
+use crate::message::errand::Errand;
+use crate::message::relocation::Via;
 use crate::pushes::Post;
 use crate::pushes::deliver::{self, Delivery, copy_unsent};
 use crate::pushes::hearing::Waiter;
-use crate::relocation::missed_pushes::Via;
-use crate::replication::errand::Errand;
 use crate::waits::{Event, Wait};
 use cluster::SlotNotice;
 use commands::statistics::WaitReason;

@@ -2,14 +2,14 @@
 
 use super::Core;
 use crate::clients::access;
-use crate::clients::connection::{Connection, Whereabouts};
+use crate::connection::{Connection, Whereabouts};
 use crate::ids::ConnId;
 use crate::message::Message;
+use crate::message::relocation::{MoveMessage, Newcomer, Via};
 use crate::plain;
 use crate::pushes::deliver;
-use crate::relocation::missed_pushes::Via;
+use crate::relocation::Relocation;
 use crate::relocation::relocate::Moves;
-use crate::relocation::{MoveMessage, Newcomer, Relocation};
 use std::any::Any;
 
 impl Core {

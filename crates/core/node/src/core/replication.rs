@@ -2,9 +2,9 @@
 
 use super::Core;
 use crate::control::{FromControl, HeldBy};
-use crate::message::Batch;
+use crate::message::batch::Batch;
+use crate::message::errand::Errand;
 use crate::pushes::publishers::publishes_events;
-use crate::replication::errand::Errand;
 use crate::replication::{log_backlog, roles, short_errand};
 use crate::waits::{Event, Queue};
 use commands::facts::ReplicationFacts;

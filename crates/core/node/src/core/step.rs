@@ -2,14 +2,14 @@
 //!
 //! ```text
 //!     a connection's input (`input.rs`) --.                            .--> answered
-//!     a share of the order (`order.rs`) ---+--> plan --> carry_out ---+---> ran, and waits or takes steps
+//!     a share of the order (`order`) ------+--> plan --> carry_out ---+---> ran, and waits or takes steps
 //!     a batch: `Core::step` --------------'                            '--> a detour: the caller takes it
 //! ```
 
 use super::Core;
 use crate::core::plan::{Detour, Plan, Planner};
 use crate::large_values::prepare::Locked;
-use crate::message::{Batch, Work};
+use crate::message::batch::{Batch, Work};
 use crate::table;
 use commands::{Command, CommandError, Later, Run, Session, Transaction};
 use engine::{Found, How, Input, KeysAre, Outcome, Request, after_command, begin_command};

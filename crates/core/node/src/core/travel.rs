@@ -11,22 +11,22 @@
 //! (`divide.rs`).
 //!
 //! 1. A batch owns its bytes; it is in one place: in a message, in a tour, or parked (`crate::waits`).
-//! 2. After a disconnect the batch runs to its end, unless it has waited (`crate::clients::presence`); its replies are dropped at home.
+//! 2. After a disconnect the batch runs to its end, unless it has waited (`crate::message::presence`); its replies are dropped at home.
 
 use crate::clients::access;
 use crate::clients::cluster_cache::{Cached, Key};
-use crate::clients::connection::{Connection, Whereabouts};
-use crate::clients::inquiry::Answer;
 use crate::clients::unsent_pops;
+use crate::connection::flow::Deferred;
+use crate::connection::{Connection, Whereabouts};
 use crate::control::{ControlRequest, ToReplication};
 use crate::core::Core;
 use crate::core::plan::Detour;
 use crate::core::step::{Holding, Step};
-use crate::flow::{BatchFlow, Deferred};
 use crate::ids::ConnId;
-use crate::message::{Batch, Message};
-use crate::output::Output;
-use crate::replication::errand::Ran;
+use crate::message::Message;
+use crate::message::batch::{Batch, BatchFlow};
+use crate::message::errand::Ran;
+use crate::output::{Answer, Output};
 use crate::replication::log_backlog;
 use crate::table;
 use crate::waits::Wait;

@@ -1,11 +1,12 @@
 //! Parks batches and wakes them. `crate::waits` has the table of all waits.
 
 use super::Core;
-use crate::clients::connection::Whereabouts;
 use crate::clients::half_closed;
-use crate::clients::presence::Delay;
+use crate::connection::Whereabouts;
 use crate::ids::ConnId;
-use crate::message::{Batch, Message};
+use crate::message::Message;
+use crate::message::batch::Batch;
+use crate::message::presence::Delay;
 use crate::plain;
 use crate::pushes::hearing;
 use crate::waits::locks::Waiter;

@@ -7,7 +7,7 @@
 //!    when INFO or `maxmemory` want it.
 //! 2. For `maxmemory`, the connections themselves count like keys. Their buffers belong to the buffer budget.
 
-use crate::clients::connection::{Connection, Connections};
+use crate::connection::{Connection, Connections};
 use crate::ids::ConnId;
 
 /// What clients take.

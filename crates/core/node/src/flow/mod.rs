@@ -1,9 +1,9 @@
 //! Flow control: slows clients down to what they read, and to the node's buffer budget (`commands::budget`).
 //!
 //! ```text
-//!     pace.rs     one connection: whether its commands run, and whether it is read
-//!     mod.rs      the connections of a core: their part of the budget, and the reads that wait for memory
-//!     limit.rs    `maxmemory-clients`
+//!     connection/pace.rs   one connection: whether its commands run, and whether it is read
+//!     mod.rs               the connections of a core: their part of the budget, and the reads that wait for memory
+//!     limit.rs             `maxmemory-clients`
 //! ```
 //!
 //! 1. A read whose reply does not fit waits at its connection, where it holds no lock. The replies before it are sent meanwhile.
@@ -12,18 +12,16 @@
 //! 4. The kernel is asked about a client's progress only while that matters.
 
 pub mod limit;
-mod pace;
 
-pub use pace::{Cause, INPUT_KEPT, Moved, REPLIES_KEPT, Verdict};
-
-use crate::clients::connection::{Connection, Connections, Whereabouts};
-use crate::clients::presence::Delay;
+use crate::connection::flow::{Deferred, Flow, spare_bytes};
+use crate::connection::pace::{Cause, Moved, Obstacle, REPLIES_KEPT, Stopped, Verdict};
+use crate::connection::{Connection, Connections, Whereabouts};
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
+use crate::message::presence::Delay;
 use crate::output::Output;
-use commands::budget::{Buffers, Holding, LITTLE, Overdrawn, SMALL, Ticket};
+use commands::budget::{Buffers, Holding, LITTLE, Overdrawn, SMALL};
 use engine::Engine;
-use pace::{Obstacle, Pace, Stopped};
 use resp::{Mark, OwnedBatch, Reply};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -47,77 +45,6 @@ const UNCHECKED_BYTES: usize = 4 << 20;
 /// After so many commands without a reply of so many bytes, a client is expected to get none.
 const SHORT_RUN: usize = 256;
 const LONG_REPLY: usize = 256 << 10;
-/// Buffers with more spare bytes have pages of their own, which take no memory until they are used.
-const MOST_SPARE: usize = 16 << 20;
-
-/// The memory of some replies, in bytes.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct ReplyMemory {
-    /// What they take themselves.
-    pub own: usize,
-    /// The unused part of a long buffer. The allocator may have given it pages that are resident already.
-    pub spare: usize,
-    /// Their part of the strings that they send by reference.
-    pub shared: usize,
-}
-
-impl ReplyMemory {
-    /// Returns the memory of these replies.
-    #[inline]
-    pub fn of(reply: &Reply) -> ReplyMemory {
-        let shared = reply.shared_memory();
-        ReplyMemory { own: reply.memory().saturating_sub(shared), spare: spare_bytes(reply), shared }
-    }
-}
-
-#[inline]
-fn spare_bytes(reply: &Reply) -> usize {
-    match reply.copied() {
-        ..=SMALL => 0,
-        used => (reply.capacity() - used).min(MOST_SPARE),
-    }
-}
-
-/// Commands that are parsed, and wait until their client has read replies, or until there is memory for the next one.
-#[derive(Debug)]
-pub struct Deferred {
-    /// The commands.
-    pub commands: OwnedBatch,
-    /// The bytes that have to be reserved for the reply to the first of them, or 0.
-    pub needs: usize,
-}
-
-/// The flow control of one connection.
-#[derive(Debug, Default)]
-pub struct Flow {
-    /// Whether its commands run, and whether it is read.
-    pub pace: Pace,
-    /// Its part of the budget.
-    pub holding: Holding,
-    /// Its place among the reads that wait for memory.
-    ticket: Option<Ticket>,
-    /// When its commands were last deferred, unix milliseconds.
-    pub deferred_ms: u64,
-    /// Whether it is in [`FlowControl::watched`].
-    is_watched: bool,
-    /// The bytes of the commands that have left the connection. They count as its input until they are answered.
-    pub departed: usize,
-    /// How many commands were parsed since its last long reply.
-    pub short_run: usize,
-}
-
-/// The flow control of a batch.
-#[derive(Debug, Default)]
-pub struct BatchFlow {
-    /// The bytes that its connection has reserved for its replies.
-    pub reserved: usize,
-    /// The replies beyond these.
-    pub holding: Holding,
-    /// How long the replies were when they were counted last.
-    pub counted: usize,
-    /// Set if the batch goes home before its next command: what that [needs](Deferred::needs).
-    pub defers: Option<usize>,
-}
 
 impl Batch {
     /// Whether the batch may take its next command back to its connection, to wait there for memory.

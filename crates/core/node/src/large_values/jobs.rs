@@ -14,7 +14,7 @@
 //! 3. A value that is made from a payload is made apart, and stored at once when it is whole: its key is not busy.
 
 use crate::large_values::prepare::Preparation;
-use crate::message::{Batch, Work};
+use crate::message::batch::{Batch, Work};
 use commands::dump::value::limits_for;
 use commands::later::{Dumping, Restoring};
 use engine::{Engine, Reading};

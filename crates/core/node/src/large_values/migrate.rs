@@ -23,9 +23,9 @@
 //!
 //! Not here: moving and parking the batch (`core/migrate.rs`).
 
-use crate::ids::ConnId;
 use crate::large_values::busy::Busy;
-use crate::message::{Batch, Work};
+use crate::message::batch::{Batch, Work};
+use crate::message::migrate::{Held, Moving, Shipment, Shipped, Stage};
 use crate::searches::Searches;
 use crate::waits::Wait;
 use crate::waits::locks::Locks;
@@ -43,28 +43,6 @@ use std::sync::Arc;
 const MOST_KEPT: usize = 64 << 20;
 /// Bytes of a huge value that one step dumps, about.
 const STEP: usize = 64 << 10;
-
-/// Keys for the control plane to send to another server.
-#[derive(Debug)]
-pub struct Shipment {
-    /// The core that asks.
-    pub core: u8,
-    /// The connection that has sent MIGRATE.
-    pub conn: ConnId,
-    /// The target, and the options of the command.
-    pub migration: Migration,
-    /// The keys with their payloads.
-    pub parcels: Vec<Parcel>,
-}
-
-/// The result of a [`Shipment`].
-#[derive(Debug)]
-pub struct Shipped {
-    /// For each parcel, in order, whether the target has confirmed it.
-    pub arrived: Vec<bool>,
-    /// The error for the client, if not all went well.
-    pub error: Option<CommandError>,
-}
 
 /// What one core knows of all MIGRATE commands.
 #[derive(Default)]
@@ -161,46 +139,6 @@ pub(crate) enum Ending {
     Stopped,
     /// The command is planned again at once. Admission lets it wait, or redirects it.
     PlanAgain,
-}
-
-/// One MIGRATE that is under way. It travels with its batch.
-pub struct Moving {
-    /// Identifies the command among all of the node.
-    name: u64,
-    migration: Migration,
-    /// The slot of each key and its place among the arguments, in the order of rule 1.
-    keys: Vec<(Slot, usize)>,
-    /// The keys that have been collected, and are not yet released.
-    held: Vec<Held>,
-    /// The value of the last held key, while it is dumped in steps.
-    reading: Option<(Pin, Dumping)>,
-    /// The core on which the command takes room, and how many bytes it takes.
-    entered_on: u8,
-    bytes: usize,
-    stage: Stage,
-}
-
-enum Stage {
-    Enter,
-    Collect,
-    Ship,
-    /// The keys are released, and the client gets this reply.
-    Release(Result<&'static str, CommandError>),
-    /// The keys are released unsent, because a key of this slot may not leave (rule 6).
-    Retreat(Slot),
-}
-
-/// A key that was named. It is held whether it is there or not.
-struct Held {
-    slot: Slot,
-    /// The key's place among the arguments.
-    at: usize,
-    /// None for a key that was named before.
-    hold: Option<Hold>,
-    /// The payload, until it is sent.
-    parcel: Option<Parcel>,
-    was_sent: bool,
-    has_arrived: bool,
 }
 
 impl Moving {

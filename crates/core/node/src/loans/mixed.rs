@@ -9,17 +9,11 @@
 //! (`loans/lend.rs`), and runs the commands in their order.
 
 use crate::clients::scratch::Scratch;
+use crate::message::batch::Mixed;
 use commands::table::Trait;
 use commands::{Run, Session};
 use engine::Engine;
 use slot::Homes;
-
-/// The commands at the front of a batch for which one loan is cheaper than to travel.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Mixed {
-    /// The first command of the batch that is not among them.
-    pub until: usize,
-}
 
 impl Mixed {
     /// Looks at a client's commands from the `from`-th on, which become a batch on the core `here`.

@@ -12,7 +12,8 @@
 pub(crate) mod lend;
 pub(crate) mod mixed;
 
-use crate::message::{Batch, Lent};
+use crate::message::Lent;
+use crate::message::batch::Batch;
 use crate::order::share::{ChangedKey, Loan};
 use crate::waits::locks::Delayed;
 use keyspace::LentSlot;

@@ -18,18 +18,19 @@
 //!    is told before the rest runs. Monitors get their lines from this core, in the order of the commands.
 //! 5. A confined script with one key is divided like any command. No other script is: it may have to begin again, when later
 //!    commands have run on other cores (rule R8).
-//! 6. Where replies are bounded, only the reads behind the last write can be put off for room (`order.rs`). So a write is divided together
+//! 6. Where replies are bounded, only the reads behind the last write can be put off for room (`mod.rs`). So a write is divided together
 //!    with only a few earlier commands that may have long replies, by the size of the node's largest collection. For a client whose
 //!    replies were long lately, that is none.
 //! 7. The log waits for a late write. So none is divided whose slot has a huge value that a snapshot may have yet to read.
 
-use crate::clients::connection::{Connection, Whereabouts};
 use crate::clients::scratch::Scratch;
+use crate::connection::{Connection, Whereabouts};
 use crate::core::Core;
 use crate::core::plan::{Detour, Plan};
 use crate::large_values::huge_slots;
+use crate::message::divided::{Commands, Piece, Section};
 use crate::order::prefetch;
-use crate::order::share::{Commands, Member, Piece, Section, Share, Task};
+use crate::order::share::{Member, Share, Task};
 use crate::waits::{Event, Queue};
 use commands::joined::join;
 use commands::table::Joined;

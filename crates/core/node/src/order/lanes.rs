@@ -17,14 +17,15 @@ use crate::core::Core;
 use crate::core::plan::{Detour, Plan};
 use crate::large_values::prepare::Locked;
 use crate::loans::Taker;
-use crate::message::{Batch, Message};
+use crate::message::Message;
+use crate::message::batch::Batch;
+use crate::message::errand::{Ran, note_failure, stream_session};
+use crate::message::lane::Pick;
 use crate::order::prefetch;
-use crate::order::share::Task;
-use crate::replication::errand::{Ran, note_failure, stream_session};
-use crate::replication::lane::{Lane, Pick};
+use crate::order::share::{LanesOfCore, Task};
 use crate::waits::locks::{Delayed, Waiter};
 use crate::waits::{Queue, Wait};
-use commands::{Session, StreamErrors};
+use commands::Session;
 use engine::{Found, How};
 use resp::{Args, OwnedBatch, Reply};
 use slot::{Slot, SlotSet};
@@ -32,17 +33,6 @@ use smallvec::SmallVec;
 use std::collections::{HashMap, VecDeque};
 use std::iter::repeat_n;
 use std::sync::Arc;
-
-/// The lanes of one core in a window.
-pub struct LanesOfCore {
-    owner: u8,
-    ticket: u64,
-    /// The commands of all lanes. The lane that ends last has the only reference.
-    commands: Arc<OwnedBatch>,
-    /// The errand's rules for errors.
-    errors: StreamErrors,
-    lanes: Vec<Lane>,
-}
 
 /// A lane that a core has begun.
 struct Running {

@@ -4,7 +4,7 @@
 //! own misses of the cache, these would take longer than the commands. So the keys of several shares are fetched together,
 //! stage by stage.
 
-use crate::order::share::{Commands, Piece};
+use crate::message::divided::{Commands, Piece};
 use engine::Found;
 use keyspace::{Keyspace, Place};
 use resp::{Arg, CommandFrame, Mark};

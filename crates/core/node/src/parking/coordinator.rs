@@ -6,7 +6,8 @@
 //! ```
 
 use super::long_work::LongWork;
-use super::{Instruction, Period, Progress};
+use crate::message::parking::{Instruction, Progress};
+use crate::parking::Period;
 use canary::{Bug, is_planted};
 use slot::{Homes, ones};
 use std::collections::VecDeque;

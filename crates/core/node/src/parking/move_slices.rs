@@ -4,12 +4,13 @@
 //! jobs of queries. All of that moves by pointer.
 
 use crate::blocking::blocked::Blocked;
-use crate::blocking::waiters::Waiters;
 use crate::large_values::busy::Busy;
 use crate::memory::Memory;
 use crate::message::Message;
+use crate::message::parking::MovingSlices;
+use crate::message::waiters::Waiters;
 use crate::outbox::Outbox;
-use crate::parking::{MovingSlices, Participant};
+use crate::parking::Participant;
 use crate::searches::Searches;
 use crate::waits::locks::Locks;
 use canary::{Bug, is_planted};

@@ -4,8 +4,8 @@
 //!     running --Prepare--> preparing --its work for several cores has ended--> prepared --Resume--> running
 //! ```
 
-use super::{MovingSlices, Progress};
 use crate::control::FromControl;
+use crate::message::parking::{MovingSlices, Progress};
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 

@@ -1,9 +1,9 @@
 //! What a client of a plain port leaves behind and takes along when it follows the primary. The rules are those of `crate::plain`.
 
 use crate::TICK_MS;
-use crate::clients::connection::{Connection, Connections, Whereabouts, select};
+use crate::connection::{Connection, Connections, Whereabouts, select};
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use crate::outbox::Outbox;
 use crate::plain::{PlainClients, has_lost_relay};
 use cluster::{LogLevel, PlainRoute};

@@ -17,7 +17,7 @@
 pub(crate) mod follow;
 
 use crate::TICK_MS;
-use crate::clients::connection::{Connection, Connections, Whereabouts};
+use crate::connection::{Connection, Connections, Whereabouts};
 use crate::ids::ConnId;
 use crate::output::Replies;
 use canary::{Bug, is_planted};

@@ -17,13 +17,14 @@
 //! 5. The pushes of a transaction wait for its end. Before that its changes have no number, so neither the AOF nor sync commit
 //!    could hold them back.
 
-use crate::clients::connection::{Connection, Connections, Whereabouts};
+use crate::connection::{Connection, Connections, Whereabouts};
 use crate::flow::FlowControl;
 use crate::flow::limit::ClientLimit;
 use crate::ids::ConnId;
 use crate::memory::Memory;
+use crate::message::relocation::Via;
 use crate::pushes::Pushes;
-use crate::relocation::missed_pushes::{MissedPushes, Via};
+use crate::relocation::missed_pushes::MissedPushes;
 use cluster::{ClientKind, SlotNotice};
 use commands::Session;
 use commands::budget::SMALL;

@@ -16,7 +16,8 @@
 //! 4. A client with a cache waits in the same way for the other cores to evict keys (`Memory::awaits_eviction`).
 
 use crate::ids::ConnId;
-use crate::message::{Batch, Message};
+use crate::message::Message;
+use crate::message::batch::Batch;
 use crate::outbox::Outbox;
 use crate::relocation::Relocation;
 use engine::Engine;

@@ -11,7 +11,7 @@ pub(crate) mod deliver;
 pub(crate) mod hearing;
 pub(crate) mod publishers;
 
-use crate::clients::connection::Connection;
+use crate::connection::Connection;
 use crate::ids::ConnId;
 use crate::order::share::{Posted, Share, Task};
 use commands::Published;
@@ -189,50 +189,6 @@ impl Pushes {
     /// Counts a send of this turn.
     pub fn count_sent(&mut self) {
         self.left -= 1;
-    }
-}
-
-/// Pushes that a connection has not got.
-#[derive(Debug, Default)]
-pub struct Unsent {
-    pushes: VecDeque<Arc<Push>>,
-    bytes: usize,
-    /// The memory of the list itself, if it is long.
-    claim: Claim,
-}
-
-impl Unsent {
-    /// Whether there are none.
-    #[inline]
-    pub fn is_empty(&self) -> bool {
-        self.pushes.is_empty()
-    }
-
-    /// Returns how many bytes they have, about.
-    #[inline]
-    pub fn bytes(&self) -> usize {
-        self.bytes
-    }
-
-    /// Adds one behind the others.
-    pub(crate) fn add(&mut self, push: &Arc<Push>, budget: &Arc<Budget>) {
-        self.bytes += push.notice.len();
-        self.pushes.push_back(Arc::clone(push));
-        // A few pushes often wait for a moment, behind the replies of their client.
-        if self.bytes > SMALL {
-            push.count_as_unsent(budget);
-            self.claim.hold(budget, Use::Replies, self.pushes.capacity() * size_of::<Arc<Push>>());
-        }
-    }
-
-    /// Takes the first one.
-    pub(crate) fn next(&mut self) -> Option<Arc<Push>> {
-        let push = self.pushes.pop_front()?;
-        self.bytes -= push.notice.len();
-        if self.pushes.is_empty() {
-            *self = Unsent::default();
-        }
-        Some(push)
     }
 }
 

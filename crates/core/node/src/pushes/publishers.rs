@@ -16,7 +16,7 @@
 //!
 //! The commands of a primary wait by rules 1 and 3.
 
-use crate::clients::connection::Connections;
+use crate::connection::Connections;
 use crate::ids::ConnId;
 use crate::table;
 use commands::facts::{Marks, NodeFacts};

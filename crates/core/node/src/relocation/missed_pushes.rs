@@ -15,28 +15,13 @@
 //! 3. The client's commands wait meanwhile, so no reply shows a change before its invalidation.
 //! 4. A running script keeps its pushes. They get the new seat, so that the client does not wait for the script's end.
 
-use super::MoveMessage;
 use crate::ids::ConnId;
+use crate::message::relocation::{Missed, MoveMessage, Via};
 use canary::{Bug, is_planted};
 use commands::subscribers::{Audience, Notice, Push, Receivers, Seat};
-use cross_core::order::Place;
 use slot::ones;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-
-/// The way by which a push has come to a core.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Via {
-    /// The core has made the push, and delivers it at once.
-    OwnCore,
-    /// An entry of the order, at this place.
-    Entry(Place),
-    /// The cluster bus.
-    Bus,
-}
-
-/// A push for a client that is moving.
-pub type Missed = (Via, Arc<Push>);
 
 #[derive(Debug, Default)]
 struct Departed {
@@ -243,6 +228,7 @@ fn merge<T>(old: Vec<(Via, T)>, new: Vec<(Via, T)>) -> Vec<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use cross_core::order::Place;
 
     #[test]
     fn a_push_for_the_new_seat_passes_only_those_with_a_later_place() {

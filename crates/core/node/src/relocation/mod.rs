@@ -24,13 +24,13 @@ pub(crate) mod relocate;
 pub mod missed_pushes;
 pub mod slot_notices;
 
-use crate::clients::connection::{Connection, Whereabouts};
-use crate::flow::INPUT_KEPT;
+use crate::connection::pace::INPUT_KEPT;
+use crate::connection::placement::Placement;
+use crate::connection::{Connection, Whereabouts};
 use crate::ids::ConnId;
 use commands::facts::{ClientCores, ClientFlags};
 use commands::subscribers::Seat;
 use slot::Homes;
-use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -46,52 +46,6 @@ const LOOK_MS: u64 = 5;
 const UNIX_EVENTS: u8 = 16;
 /// A client with more subscriptions stays, because all of them are changed in one step.
 const MOST_SUBSCRIPTIONS: usize = 1_000;
-
-/// A connection's part of the state.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Placement {
-    /// The last [`Relocation::version`] for which the connection was on the right core, or 0.
-    version: u32,
-    /// The core to which the connection moves when its replies are out.
-    moves_to: Option<u8>,
-    events_to_wait: u8,
-    /// The client has once not read its replies in time. Its commands do not wait for that again.
-    is_slow: bool,
-    /// While the client is between two cores: how many notices of slot migrations it has heard.
-    pub(crate) heard_notices: u32,
-}
-
-impl Placement {
-    /// Returns whether the commands of the connection wait because it is about to move.
-    #[inline]
-    pub fn is_leaving(self) -> bool {
-        self.moves_to.is_some()
-    }
-}
-
-/// A connection on its way to another core.
-#[derive(Debug)]
-pub struct Newcomer {
-    /// The connection, with what the client has sent and is not executed.
-    pub connection: Box<Connection>,
-    /// The connection's socket, as the shell gave it to [`crate::Core::handle_detached`]. The node does not look at it.
-    pub socket: Box<dyn Any + Send>,
-}
-
-/// What cores tell each other about a move.
-#[derive(Debug)]
-pub enum MoveMessage {
-    /// To the old core: the move of this connection has ended.
-    Arrived(ConnId),
-    /// To all cores: put the pushes that you have made into the order. These are the old and new seats of the clients.
-    Flush(Arc<[(Seat, Seat)]>),
-    /// The answer to [`MoveMessage::Flush`].
-    Flushed,
-    /// To the new core: the pushes that the old core got for this connection.
-    Missed(ConnId, Vec<missed_pushes::Missed>),
-    /// To the new core: a client of the relays, which only the shell knows.
-    Relayed(Box<dyn Any + Send>),
-}
 
 #[derive(Debug)]
 struct Move {
@@ -437,7 +391,7 @@ fn can_leave(connection: &Connection) -> bool {
 /// Returns whether another core could serve a connection.
 fn is_movable(connection: &Connection) -> bool {
     let session = &connection.session;
-    let is_open = connection.stage == crate::clients::stage::Stage::Open;
+    let is_open = connection.stage == crate::connection::stage::Stage::Open;
     let has_many_subscriptions = session
         .subscriptions
         .as_ref()

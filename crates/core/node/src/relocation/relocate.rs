@@ -1,15 +1,16 @@
 //! Takes a connection off its core, and fits it into another one, as `crate::relocation` decides.
 
 use crate::clients::agenda::Agenda;
-use crate::clients::connection::{Connection, Whereabouts};
+use crate::connection::{Connection, Whereabouts};
 use crate::ids::ConnId;
 use crate::message::Message;
+use crate::message::relocation::MoveMessage;
 use crate::outbox::Outbox;
 use crate::output::Output;
 use crate::pushes::Pushes;
 use crate::relocation::missed_pushes::MissedPushes;
 use crate::relocation::slot_notices::SlotNotices;
-use crate::relocation::{MoveMessage, Relocation, is_drained};
+use crate::relocation::{Relocation, is_drained};
 use cluster::SlotNotice;
 use commands::subscribers::{Seat, readdress};
 use engine::Engine;

@@ -1,7 +1,7 @@
 //! What a core tells the control plane of its keys while none is locked or lent: their number, and the beginning of a snapshot.
 
 use crate::control::{ToCluster, ToReplication};
-use crate::message::Cut;
+use crate::message::tour::Cut;
 use crate::outbox::Outbox;
 use engine::Engine;
 use keyspace::Keyspace;

@@ -6,7 +6,7 @@
 //!             '--gone, CLIENT UNBLOCK: EndWait--^
 //! ```
 
-use crate::clients::connection::{Connection, Whereabouts};
+use crate::connection::{Connection, Whereabouts};
 use crate::control::{ToControl, ToReplication};
 use crate::table;
 use commands::table::{Flags, Trait};

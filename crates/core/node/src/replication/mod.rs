@@ -1,9 +1,7 @@
 //! What replication and the cluster ask of a core: roles, holds, loads and streams of commands.
 
 pub(crate) mod cut;
-pub(crate) mod errand;
 pub(crate) mod hand_over;
-pub(crate) mod lane;
 pub(crate) mod loading;
 pub(crate) mod log_backlog;
 pub(crate) mod lost_slots;

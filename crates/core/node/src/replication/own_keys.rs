@@ -4,7 +4,7 @@
 //! A key is noted at its home core, with the time at which it will have expired. If it expires later by then, because
 //! it was written again, it is noted anew.
 
-use crate::message::Message;
+use crate::message::{Message, OwnKey};
 use crate::outbox::Outbox;
 use crate::waits::locks::Locks;
 use commands::Command;
@@ -17,15 +17,6 @@ use std::collections::BTreeSet;
 
 /// Keys that a tick looks at, at most.
 const LOOKED_AT: usize = 2_000;
-
-/// A key that a client wrote to a replica.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct OwnKey {
-    /// Unix milliseconds.
-    expiry: u64,
-    db: u16,
-    key: Vec<u8>,
-}
 
 /// The noted keys of one core, the next to expire first.
 #[derive(Debug, Default)]

@@ -7,7 +7,7 @@
 //! 2. A command that has begun is answered first, and no later one runs.
 //! 3. A connection may be on its way between two cores. The core at which it arrives looks at it, too.
 
-use crate::clients::connection::{Connection, Connections, select};
+use crate::connection::{Connection, Connections, select};
 use crate::ids::ConnId;
 use commands::Session;
 use engine::Engine;

@@ -9,10 +9,10 @@
 //!    The role changes while writes are held (`write_pause.rs`), so no write meets two roles.
 //! 2. Facts that change no rule (who is connected, how far replicas are) apply at once.
 
-use crate::clients::connection::{Connections, Whereabouts, select};
+use crate::connection::{Connections, Whereabouts, select};
 use crate::control::{HeldBy, ToReplication};
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use crate::outbox::Outbox;
 use crate::plain::{self, PlainClients};
 use crate::replication::log_backlog::LogBacklog;

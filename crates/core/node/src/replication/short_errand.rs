@@ -4,7 +4,7 @@
 //!    and nothing waits on the core that they could set going.
 //! 2. The hub has neither the core's sockets nor its timer. If the errand leaves anything for these, the core is woken.
 
-use crate::replication::errand::Errand;
+use crate::message::errand::Errand;
 use crate::table;
 use commands::table::Flags;
 use keyspace::Keyspace;

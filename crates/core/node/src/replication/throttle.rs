@@ -11,7 +11,7 @@
 //! 3. A batch that has passed meets the gate of no core again. Otherwise a pipeline would wait at each change of cores.
 //! 4. Large values can use up the rate for long. Meanwhile portions of small writes pass.
 
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use crate::waits::{Parked, Queue};
 use commands::statistics::WaitReason;
 use replication::Allowance;

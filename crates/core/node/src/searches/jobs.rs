@@ -1,6 +1,6 @@
 //! The work of a core in its indexes: jobs for queries, scans and tidying, a step in each turn. The rules are those of `searches.rs`.
 
-use super::WaveId;
+use crate::message::searches::{Queued, SliceJobs, WaveId};
 use crate::waits::locks::Locks;
 use commands::CommandError;
 use commands::indexing::{Answer, Job};
@@ -13,17 +13,6 @@ pub(super) const STEP: usize = 20_000;
 const JOBS: usize = 16;
 /// A job or the building of indexes is worth all cores when it has taken this budget and has not ended.
 const LONG: usize = 4 * STEP;
-
-/// A job, with the wave that waits for it and the budget that it has taken.
-struct Queued {
-    wave: WaveId,
-    job: Job,
-    spent: usize,
-}
-
-/// The jobs of slices that move to another core. They must arrive there.
-#[must_use]
-pub struct SliceJobs(Vec<Queued>);
 
 /// The jobs of a core.
 #[derive(Default)]

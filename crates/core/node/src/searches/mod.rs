@@ -18,40 +18,18 @@
 mod jobs;
 mod queries;
 
-pub use jobs::SliceJobs;
-
 use crate::control::{PartReply, PartRequest};
 use crate::ids::ConnId;
-use crate::message::{Batch, Message, Work};
+use crate::message::Message;
+use crate::message::batch::{Batch, Work};
+use crate::message::searches::{Answered, Asked, SliceJobs, WaveId};
 use crate::waits::locks::Locks;
-use commands::indexing::{Answer, Ask, Job, Next, Query, Wave};
+use commands::indexing::{Job, Next, Query, Wave};
 use engine::Engine;
 use jobs::{Jobs, STEP};
 use queries::{Queries, Running};
 use slot::Homes;
 use std::collections::VecDeque;
-
-/// The wave of a query: its core, and its number there.
-#[derive(Clone, Copy)]
-struct WaveId {
-    core: u8,
-    number: u64,
-}
-
-/// A wave of a query, for some slices.
-pub struct Asked {
-    wave: WaveId,
-    slices: u64,
-    ask: Ask,
-}
-
-/// The answer of some slices to a wave.
-pub struct Answered {
-    wave: u64,
-    answer: Answer,
-    /// No change that it shows has a higher log number.
-    pub highest: u64,
-}
 
 /// What the core has to do for its searches.
 pub(crate) enum Action {

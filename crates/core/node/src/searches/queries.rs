@@ -1,7 +1,7 @@
 //! The queries of a core's clients, while they wait for answers, for their next step, or rest between two waves.
 
 use crate::ids::ConnId;
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use commands::indexing::{Owners, Query, Task};
 use engine::Engine;
 use std::collections::{HashMap, VecDeque};

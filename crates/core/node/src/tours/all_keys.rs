@@ -17,57 +17,18 @@
 //! 2. No core lends its keys while one of them is busy: the transaction is tried again at the next tick.
 //! 3. Nobody waits at a gate with all keys. Only the commands of an import meet gates then, and no client sees their slots.
 
-use crate::clients::connection::Whereabouts;
+use crate::connection::Whereabouts;
 use crate::core::Core;
 use crate::core::plan::{Detour, Plan};
 use crate::large_values::prepare::Locked;
-use crate::message::{Batch, CalledOff, Message, Purpose, Reopened, Tour};
+use crate::message::Message;
+use crate::message::batch::{Batch, Running};
+use crate::message::tour::{CalledOff, Purpose, Reopened, Tour};
 use crate::table;
 use crate::waits::locks::Holder;
 use crate::waits::{Event, Queue, Wait};
-use commands::{Command, Now, ReplyMode, Run, Session};
+use commands::{Command, ReplyMode, Run, Session};
 use resp::OwnedBatch;
-
-/// A transaction that runs command by command.
-#[derive(Clone, Copy, Debug)]
-pub struct Running {
-    /// The first command of the batch behind the transaction.
-    until: usize,
-    /// Whether the commands need all keys of the node.
-    needs_all_keys: bool,
-    /// Whether they have them.
-    pub has_all_keys: bool,
-    /// Whether this is a script alone, which has not begun before all keys are here.
-    pub(super) is_script: bool,
-    /// CLIENT REPLY SKIP holds for all of it.
-    is_silent: bool,
-    /// The time of all commands while they have all keys. A long script makes them run in several turns.
-    pub now: Option<Now>,
-}
-
-impl Running {
-    /// A script that needs all keys of the node: the command in front of `until`.
-    pub(crate) fn of_script(until: usize) -> Running {
-        Running {
-            until,
-            needs_all_keys: true,
-            has_all_keys: false,
-            is_script: true,
-            is_silent: false,
-            now: None,
-        }
-    }
-
-    /// An errand of so many commands that need all keys of the node.
-    pub(crate) fn of_errand(commands: usize) -> Running {
-        Running { is_script: false, ..Running::of_script(commands) }
-    }
-
-    /// Whether it has to run to its end.
-    pub(crate) fn has_begun(&self) -> bool {
-        !self.is_script || self.has_all_keys
-    }
-}
 
 impl Batch {
     /// Whether all keys of the node are on the batch's core.

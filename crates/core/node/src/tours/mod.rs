@@ -12,7 +12,7 @@ pub(crate) mod scripts;
 mod stops;
 pub(crate) mod visit;
 
-use crate::message::{Closed, Cut, Tour};
+use crate::message::tour::{Closed, Cut, Tour};
 use engine::{Begun, LentCore, Stopwatch};
 use std::collections::{HashMap, VecDeque};
 use stops::StopMeter;

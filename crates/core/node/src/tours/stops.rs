@@ -10,7 +10,8 @@
 //! 2. A stop in which nothing runs, because it is called off or its command is refused, has a time and no cause.
 //! 3. A stop is counted before its last core opens, and so before the next stop can end.
 
-use crate::message::{Batch, Cut, Purpose, Tour};
+use crate::message::batch::Batch;
+use crate::message::tour::{Cut, Purpose, Tour};
 use crate::table;
 use commands::statistics::{StopCause, StopKind};
 use commands::table::ScriptCall;

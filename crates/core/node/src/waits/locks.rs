@@ -13,7 +13,7 @@
 //!
 //! Not here: what holders do (`loans/lend.rs`, `tours/visit.rs`). Pure: no time, no messages.
 
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use crate::order::share::Closing;
 use slot::Slot;
 use std::collections::{HashMap, VecDeque};

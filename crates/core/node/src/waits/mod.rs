@@ -28,7 +28,7 @@ pub mod locks;
 pub(crate) mod reports;
 
 use crate::loans::Wanted;
-use crate::message::Batch;
+use crate::message::batch::Batch;
 use commands::Table;
 use commands::statistics::{WaitReason, WaitTimes};
 use engine::{Engine, Gates, Hold, Shut};
@@ -76,27 +76,6 @@ impl Wait {
             Wait::ControlPlane | Wait::Data | Wait::In(Queue::Step | Queue::Script) => return None,
             Wait::In(Queue::Gate) => unreachable!("a wait at a gate has its reason"),
         })
-    }
-}
-
-/// The wait of a batch, as far as its time is not counted yet.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Waiting(Option<(WaitReason, u64)>);
-
-impl Waiting {
-    /// Counts the wait so far, and begins another one if there is a `reason`.
-    #[inline]
-    pub fn change(&mut self, reason: Option<WaitReason>, now_us: u64, times: &mut WaitTimes) {
-        if let Some((before, since_us)) =
-            std::mem::replace(&mut self.0, reason.map(|reason| (reason, now_us)))
-        {
-            times.count(before, now_us.saturating_sub(since_us));
-        }
-    }
-
-    /// Returns the reason, if the batch waits for one.
-    pub fn reason(self) -> Option<WaitReason> {
-        self.0.map(|(reason, _)| reason)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Holds writes on all cores, and asks the cores questions that each of them has to answer (`core/replication/write_pause.rs` in `node`).
+//! Holds writes on all cores, and asks the cores questions that each of them has to answer (`replication/write_pause.rs` in `node`).
 //!
 //! An operator's request and a manual failover may hold writes at the same time. Writes run again when both have
 //! released them.

@@ -1,4 +1,4 @@
-//! Checks whether the data cores still work. `vouching.rs` in `cluster` tells what happens when they do not.
+//! Checks whether the data cores still work. `stuck_cores.rs` in `cluster` tells what happens when they do not.
 
 use crate::core::lines::Lines;
 use std::sync::Arc;

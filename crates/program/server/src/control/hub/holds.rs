@@ -1,4 +1,4 @@
-//! Holds writes on all cores for the tasks of the hub (`core/replication/write_pause.rs` in `node`).
+//! Holds writes on all cores for the tasks of the hub (`replication/write_pause.rs` in `node`).
 //!
 //! A stop may come in the middle of an operation, and a failover changes the role. So writes may be held for several reasons
 //! at the same time. They run again when none is left.

@@ -11,17 +11,24 @@
 //!    connection owns no buffer.
 //! 2. At most one send is in flight (`in_flight > 0`); replies gather in `out` meanwhile.
 //! 3. While a batch is out, nothing of the connection is executed here: order (rule R8).
-//! 4. If the client leaves while its batch waits, `presence.rs` decides whether the rest is executed.
+//! 4. If the client leaves while its batch waits, `message/presence.rs` decides whether the rest is executed.
 
-use crate::blocking::waiters::WaitedKey;
-use crate::clients::presence::{Delay, Presence};
-use crate::clients::stage::Stage;
-use crate::clients::unsent_pops::HeldPops;
-use crate::flow::{Deferred, Flow, ReplyMemory};
+pub(crate) mod flow;
+pub(crate) mod held_pops;
+pub(crate) mod pace;
+pub(crate) mod placement;
+pub(crate) mod stage;
+pub(crate) mod unsent;
+
+use crate::connection::flow::{Deferred, Flow, ReplyMemory};
+use crate::connection::held_pops::HeldPops;
+use crate::connection::placement::Placement;
+use crate::connection::stage::Stage;
+use crate::connection::unsent::Unsent;
 use crate::ids::ConnId;
-use crate::message::Batch;
-use crate::pushes::Unsent;
-use crate::relocation::Placement;
+use crate::message::batch::Batch;
+use crate::message::presence::{Delay, Presence};
+use crate::message::waiters::WaitedKey;
 use commands::budget::Buffers;
 use commands::exec::ClientTraffic;
 use commands::{Now, Session};

@@ -14,10 +14,9 @@
 //! 5. Slices may move while an errand is on its way or waits. So what it needs never depends on where they are when it starts.
 
 use crate::ids::ConnId;
-use crate::message::{Batch, Work};
-use crate::replication::lane::Lane;
+use crate::message::batch::{Batch, Running, Work};
+use crate::message::lane::Lane;
 use crate::table;
-use crate::tours::all_keys::Running;
 use commands::{Product, ReplyMode, Session, StreamErrors};
 use resp::{Args, OwnedBatch, Reply};
 

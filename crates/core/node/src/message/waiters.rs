@@ -11,7 +11,7 @@
 //!    a core that claims it learns so at the client's own core.
 //! 3. Tickets of a client are found by its connection and the number of its wait, never by place.
 //!
-//! Not here: claims (`tickets.rs`), and serving (`core/blocking.rs`). Pure: no time, no messages.
+//! Not here: claims (`blocking/tickets.rs`), and serving (`core/blocking.rs`). Pure: no time, no messages.
 
 mod queue;
 
@@ -78,11 +78,6 @@ impl Waiters {
     /// Whether anybody waits for a key of this slot.
     pub fn has_slot(&self, slot: Slot) -> bool {
         self.slots.contains_key(&slot)
-    }
-
-    /// Whether nobody waits for anything.
-    pub fn is_empty(&self) -> bool {
-        self.slots.is_empty()
     }
 
     /// Puts a ticket at the end of a key's queue. One that has a place there keeps it.
@@ -213,7 +208,7 @@ mod tests {
         assert_eq!(waiters.after(slot, &key("a"), None).unwrap().1.wait.conn, ConnId(1));
         assert!(!waiters.unregister(slot, &key("a"), ticket(1).wait));
         assert!(waiters.unregister(slot, &key("a"), ticket(2).wait));
-        assert!(waiters.is_empty());
+        assert!(waiters.slots.is_empty());
     }
 
     #[test]

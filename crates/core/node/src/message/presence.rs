@@ -8,12 +8,12 @@
 //! | [`Delay::Memory`] | they run; after a second only up to any pop, script or transaction | they are dropped |
 //! | [`Delay::Pause`] | they are dropped, as in Redis | they are dropped |
 //!
-//! A client that has closed may still read (`half_closed.rs`), so back pressure must not cut off its pipeline.
+//! A client that has closed may still read (`clients/half_closed.rs`), so back pressure must not cut off its pipeline.
 //!
 //! The batch may wait on any core, and a message could come behind the end of its wait. So it shares a flag with its connection.
 //! Only a batch that has waited reads the flag. What a closed client has sent behind it has waited as long, and inherits its delay.
 
-use crate::message::{Batch, Work};
+use crate::message::batch::{Batch, Work};
 use commands::table::Flags;
 use commands::{Now, Table};
 use std::cmp::Reverse;
