@@ -62,7 +62,7 @@ pub fn processor_time() -> Duration {
 
 /// Makes a core with the server's settings, to which [`CLIENT`] is connected.
 pub fn core() -> Core {
-    let node = Arc::new(commands::facts::NodeFacts { cores: 1, ..Default::default() });
+    let node = Arc::new(state::facts::NodeFacts { cores: 1, ..Default::default() });
     let config = Arc::new(config::Config::default());
     let setup = Setup { core: 0, cores: 1, seed: 1, hash_seed: 7, config, node, routing: None, loads: false };
     let mut core = Core::new(setup, Now { unix_us: START_US });

@@ -3,10 +3,11 @@
 
 use acl::sharing::{self, Book, Change, Ledger, Sharing};
 use acl::{Context, User, Users};
-use commands::error::Way;
 use commands::rights::{self, Call};
-use commands::{Session, Table, acl_catalog};
+use commands::{Table, acl_catalog};
 use resp::OwnedBatch;
+use state::clients::Session;
+use state::error::Way;
 
 /// Checks one text.
 pub fn check(text: &[u8]) {

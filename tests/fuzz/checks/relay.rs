@@ -1,10 +1,11 @@
 //! Reads anything as the state of RELAY, and as what a primary sends to a relay.
 
-use commands::facts::NodeFacts;
-use commands::{Session, carried};
+use commands::carried;
 use config::Config;
 use relay::{Account, Output, Relays, Route};
 use resp::{Protocol, Reply};
+use state::clients::Session;
+use state::facts::NodeFacts;
 
 const CLIENT: u64 = 1;
 const LINK: u64 = 2;

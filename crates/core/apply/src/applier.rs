@@ -33,13 +33,14 @@ use self::marks::Marks;
 use self::schedule::Schedule;
 use self::window::{Closed, Part, Window};
 use acl::{Name, Renames};
-use commands::facts::ActiveCores;
 pub use commands::problems::{Problem, Problems};
 use commands::table::{Flags, ScriptCall, Trait};
-use commands::{Command, Product, Run, StreamErrors, Table};
+use commands::{Command, Product, Run, Table};
 use node::{Errand, Ran};
 use resp::{Args, Limits, OwnedBatch, Partial, ProtocolError, State};
 use slot::{Homes, SlotSet};
+use state::clients::StreamErrors;
+use state::facts::ActiveCores;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -665,7 +666,7 @@ impl Applier {
             Run::Here(_) if row.is_write() => return Place::Everywhere,
             // PUBLISH, SPUBLISH
             Run::Here(_) | Run::Shard(_) if row.flags.has(Flags::MAY_REPLICATE) => return Place::After,
-            _ if row.name == "echo" && commands::hand_over::is_note(args.get(1)) => return Place::After,
+            _ if row.name == "echo" && state::plain::hand_over::is_note(args.get(1)) => return Place::After,
             _ => return Place::Nowhere,
         }
         let mut slices = 0_u64;

@@ -2,9 +2,9 @@
 
 use crate::harness::{Node, key_of};
 use apply::applier::{Applier, Rules, Step};
-use commands::facts::ActiveCores;
 use node::{FromControl, Ran, Random, ToControl, ToReplication};
 use slot::Homes;
+use state::facts::ActiveCores;
 use std::sync::Arc;
 
 pub fn rules(cores: u8) -> Rules {

@@ -151,7 +151,7 @@ fn commands_with_keys_that_they_do_not_name_see_the_writes_of_other_cores() {
 
 #[test]
 fn a_transaction_with_samples_runs_alone_also_on_one_active_core() {
-    let hint = Arc::new(commands::facts::ActiveCores::default());
+    let hint = Arc::new(state::facts::ActiveCores::default());
     hint.set(slot::Homes::with_active(2, 1));
     let mut applier = Applier::new(rules(2), 0, 0).with_active_cores(&hint);
     for (command, is_alone) in [("TS.ADD a 1 1", true), ("INCR a", false)] {
@@ -207,7 +207,7 @@ fn what_is_skipped_can_change_while_the_stream_runs() {
 #[test]
 fn a_window_that_is_begun_keeps_its_cores_when_slices_move() {
     let (hint, append) =
-        (Arc::new(commands::facts::ActiveCores::default()), format!("APPEND {} x", key_of(1, "a")));
+        (Arc::new(state::facts::ActiveCores::default()), format!("APPEND {} x", key_of(1, "a")));
     let mut applier = Applier::new(rules(2), 0, 0).with_active_cores(&hint);
     applier.handle_bytes(&stream(&[&append])).expect("well formed");
     let Some(Step::Run(1, running)) = applier.poll_step() else { panic!("no errand for the key's core") };

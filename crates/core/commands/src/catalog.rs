@@ -12,7 +12,7 @@ pub(crate) mod command;
 pub(crate) mod info;
 pub(crate) mod latency;
 pub mod problems;
-mod revocation;
+pub mod revocation;
 pub(crate) mod transaction;
 
 use crate::framework::table::Categories;

@@ -21,21 +21,19 @@
 //!     admin                        commands of operators
 //!     data, application            commands on keys; the connection, Pub/Sub and scripts
 //!     framework                    rows, the contexts of handlers, their effects
-//!     state                        sessions, and what the cores of a node share
-//!     spec, statistics, error      flags and texts of commands; counters; error texts
+//!     spec                         the texts of commands, and where their keys are
 //! ```
+//!
+//! Not here: sessions, what the cores of a node share, the flags of commands and the texts of errors (the crate `state`).
 
 mod admin;
 mod application;
 mod catalog;
 mod data;
-pub mod error;
 mod framework;
 #[cfg(test)]
 mod scenario;
 mod spec;
-mod state;
-pub mod statistics;
 #[cfg(test)]
 mod testing;
 
@@ -47,11 +45,11 @@ pub use application::scripting;
 pub use catalog::info::{
     add_parked_cores, needs_all_slots, needs_hub, needs_no_counters, report, shows_clients, whole_report,
 };
-pub use catalog::{TABLE, acl_catalog, carried, problems};
+pub use catalog::transaction::Queued;
+pub use catalog::{TABLE, acl_catalog, carried, problems, revocation};
 pub use data::json::KEEPS_EMPTIED;
 pub use data::migrate;
 pub use data::put_back::{ReturnedElements, put_back};
-pub use error::{CommandError, reason};
 pub use framework::further;
 pub use framework::{
     ClientRow, Clients, ClusterExec, Command, ControlAction, ControlExec, Effects, Event, Exec, Gathered,
@@ -62,12 +60,3 @@ pub use framework::{blocking, dump, event, exec, joined, later, patch, rights, t
 pub use replication::Product;
 pub use resp::write_command;
 pub use spec::docs::origin;
-pub use state::command_log;
-pub use state::search as indexing;
-pub use state::subscribers::Published;
-pub use state::transaction::{RunsAt, ShownKeys, Transaction, Watched, WatchedKey};
-pub use state::{CoreChoice, Leftovers, ReplyMode, ScriptName, Scripts, Session, StreamErrors, script_name};
-pub use state::{
-    acl_log, budget, core_ports, facts, functions, hand_over, health, pops, repeats, subscribers, tracking,
-};
-pub use statistics::{LatencyEvent, LatencyEvents, Paused};

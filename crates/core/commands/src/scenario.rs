@@ -17,20 +17,21 @@
 //! Replies are written on one line: `+status`, `-error`, `:1`, `"bulk"`, `nil`, `nil*` (a null array),
 //! `[array]`, `{map}`, `~[set]`, `="verbatim"`, and `none` if there is no reply.
 
-use crate::error::CommandError;
 use crate::framework::later::Restored;
 use crate::framework::table::Run;
 use crate::framework::{
     ClientRow, Clients, ClusterExec, ControlAction, ControlExec, Effects, Exec, Gathered, Later, Now,
     ReplicationAction, ReplicationExec, Table, TypeLimits, Visit,
 };
-use crate::state::Session;
-use crate::state::facts::{CoreFacts, NodeFacts, ReplicaRow, ReplicationFacts};
-use crate::statistics::CommandCounters;
 use config::Config;
 use keyspace::{Access, Keyspace, Setup, View};
 use resp::{OwnedBatch, Protocol, Reply};
 use slot::Slot;
+use state::clients::Session;
+use state::error::CommandError;
+use state::facts::{CoreFacts, NodeFacts};
+use state::replication::{ReplicaRow, ReplicationFacts};
+use state::statistics::CommandCounters;
 use std::fmt::Write;
 use std::sync::Arc;
 
@@ -86,7 +87,7 @@ impl Clients for Rows {
         self.paused = None;
     }
 
-    fn pin(&mut self, id: u64) -> Option<crate::state::subscribers::Seat> {
+    fn pin(&mut self, id: u64) -> Option<state::pushes::subscribers::Seat> {
         self.rows.iter().find(|row| row.session.id == id).map(|row| row.session.seat)
     }
 
@@ -147,7 +148,7 @@ impl MiniNode {
             cluster
         });
         let node = Arc::new(NodeFacts {
-            start: crate::facts::StartFacts {
+            start: state::facts::StartFacts {
                 run_id: "0123456789".repeat(4),
                 pid: 42,
                 started_ms: 1_700_000_000_000 - 100_000_000,

@@ -1,10 +1,7 @@
-//! The terms in which a command is described: flags, ACL categories, key specifications, and the texts for people.
+//! The terms in which a command is described: key specifications, and the texts for people. `state::flags` has its flags.
 //!
-//! All of it is plain data, which knows no handler and no session.
+//! All of it is only data, which knows no handler and no session.
 
 pub(crate) mod docs;
-pub(crate) mod flags;
 pub(crate) mod help;
 pub(crate) mod keys;
-
-pub(crate) use flags::key_flags;

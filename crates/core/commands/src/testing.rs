@@ -16,11 +16,11 @@ mod duel;
 
 use crate::framework::table::EveryCore;
 use crate::framework::{Effects, Exec, Gathered, Happened, NoClients, Now, Run, Table, Visit};
-use crate::state::Session;
-use crate::state::facts::CoreFacts;
 use config::{Config, SetContext};
 use keyspace::{Access, Keyspace, Setup, View};
 use resp::{Args, Batch, Limits, OwnedBatch, Partial, Protocol, Reply};
+use state::clients::Session;
+use state::facts::CoreFacts;
 use std::sync::Arc;
 
 /// The time at which tests begin, in unix milliseconds.
@@ -127,8 +127,8 @@ impl TestNode {
 
     /// Halves the limits of the node so often, as the simulator does.
     pub fn shrink_limits(&mut self, halvings: u8) {
-        let scale = crate::state::facts::Scale { halvings };
-        self.facts.node = Arc::new(crate::state::facts::NodeFacts { scale, ..Default::default() });
+        let scale = state::facts::Scale { halvings };
+        self.facts.node = Arc::new(state::facts::NodeFacts { scale, ..Default::default() });
     }
 
     /// Moves the clock forward.

@@ -26,14 +26,16 @@ pub(crate) use script::command_flags;
 pub use waits::HeldWrites;
 
 use crate::Engine;
-use commands::error::Way;
+use commands::Queued;
 use commands::rights::permit;
-use commands::statistics::WaitReason;
 use commands::table::{Categories, Flags};
-use commands::{Command, CommandError, Row, Run, Session, Table};
+use commands::{Command, Row, Run, Table};
 use gates::Gate;
 use resp::{Args, OwnedBatch};
 use slot::Slot;
+use state::clients::Session;
+use state::error::{CommandError, Way};
+use state::statistics::WaitReason;
 
 /// A command that asks for admission.
 #[derive(Clone, Copy)]

@@ -10,8 +10,9 @@
 
 use super::{Engine, Found, How, VisitedCore};
 use commands::table::EveryCore;
-use commands::{Gathered, NoClients, ReplicationExec, Run, Session};
+use commands::{Gathered, NoClients, ReplicationExec, Run};
 use resp::{Args, Reply};
+use state::clients::Session;
 
 impl Engine {
     /// Runs a command on keys that visits every core elsewhere (DBSIZE, KEYS, FLUSHALL).

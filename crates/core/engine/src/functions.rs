@@ -1,6 +1,6 @@
 //! Libraries of functions: FUNCTION LOAD, RESTORE and LIST, and the libraries that this core has compiled.
 //!
-//! The node keeps the code of all libraries (`commands::functions::Functions`). A core runs the code of a new library when it
+//! The node keeps the code of all libraries (`state::scripting::functions::Functions`). A core runs the code of a new library when it
 //! first needs a function after a change; it ran without an error before, on the core that took it.
 //!
 //! Code that was accepted before, by this node or by its primary, runs without `script-memory-limit`. The limit may be lower
@@ -12,13 +12,14 @@
 use super::Engine;
 use crate::admission::command_flags;
 use crate::script::{Lines, MOST_LINES};
-use commands::functions::{Library, MOST_SHARED_BYTES, Named, Shared};
 use commands::table::Flags;
-use commands::{CommandError, Session};
 use rdb::dump::{COMMON_VERSION, open, open_with_optional_checksum, seal};
 use rdb::file::read_functions;
 use resp::{Args, Reply};
 use script::{Answer, FunctionFacts, LoadError, LogLevel, Scripting, Wish};
+use state::clients::Session;
+use state::error::CommandError;
+use state::scripting::functions::{Library, MOST_SHARED_BYTES, Named, Shared};
 use std::collections::HashSet;
 use std::sync::Arc;
 

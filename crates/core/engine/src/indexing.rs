@@ -1,7 +1,7 @@
 //! The steps of search that run between commands: building and tidying indexes, and the jobs of queries.
 
 use crate::{Engine, IndexGate};
-use commands::indexing::{Job, Room, Step, Task};
+use state::searches::{Job, Room, Step, Task};
 
 impl Engine {
     /// Sets what the builds of indexes may take.

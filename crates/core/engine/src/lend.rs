@@ -10,8 +10,8 @@
 use super::Engine;
 use crate::script::{KEEPER, Stateful};
 use crate::snapshot::{SliceSnapshot, Snapshot};
-use commands::indexing::LentIndexes;
 use keyspace::LentKeys;
+use state::searches::LentIndexes;
 
 /// A slice that moves to another core. It must arrive there.
 #[must_use]

@@ -8,6 +8,7 @@
 //! The engine knows nothing of connections, locks and other cores. The caller of [`Engine::run`] has asked [`Engine::admit`]
 //! and has the command's keys here. Batches of clients, shares of the node's order and a primary's stream all end here.
 
+mod accessors;
 mod admission;
 mod alone;
 mod confined;
@@ -28,24 +29,18 @@ mod settings;
 mod shown;
 mod sizes;
 mod snapshot;
-mod state;
 mod stopwatch;
 mod transaction;
 mod visit;
 
+pub use accessors::Requests;
 pub use admission::{
     BusLoad, Caller, Gates, HeldWrites, IndexGate, KeysAre, Loading, Pause, PlainGate, Request, ScriptRights,
     Shut, SyncGate,
 };
-use commands::facts::CoreFacts;
 use commands::later::Restored;
-use commands::pops::Pop;
-use commands::statistics::CommandCounters;
-use commands::subscribers::Audience;
 use commands::table::{Flags, Trait};
-use commands::{
-    Command, CommandError, Effects, Exec, Later, Now, Removal, ReplyMode, Run, Session, Table, Transaction,
-};
+use commands::{Command, Effects, Exec, Later, Now, Removal, Run, Table};
 use config::Config;
 pub use confined::is_confined;
 use keyspace::{Access, Expired, ExpiredKey, Keyspace, Pin, Place, Touch, View};
@@ -65,7 +60,12 @@ use slot::{Slot, SlotSet};
 pub use snapshot::{
     SNAPSHOT_AHEAD, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, SnapshotWork, Snapshots,
 };
-pub use state::Requests;
+use state::clients::pops::Pop;
+use state::clients::{ReplyMode, Session, Transaction};
+use state::error::CommandError;
+use state::facts::CoreFacts;
+use state::pushes::subscribers::Audience;
+use state::statistics::CommandCounters;
 use std::sync::Arc;
 pub use stopwatch::{Begun, Stopwatch};
 pub use visit::{DatabaseChanges, VisitedCore};
@@ -161,7 +161,7 @@ pub struct Reading {
 
 /// Keys, and all that commands on them need.
 ///
-/// The public parts have interfaces of their own. The node reads and changes all others through methods (`state.rs`).
+/// The public parts have interfaces of their own. The node reads and changes all others through methods (`accessors.rs`).
 pub struct Engine {
     /// The time of the turn.
     now: Now,

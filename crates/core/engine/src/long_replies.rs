@@ -17,10 +17,12 @@
 //! Not here: waiting and reserving (`node`).
 
 use crate::{Engine, Found, How, Outcome};
-use commands::budget::{Balance, Overdrawn, SMALL};
 use commands::table::Categories;
-use commands::{Command, CommandError, Later, Run, Session};
+use commands::{Command, Later, Run};
 use resp::{Args, Mark, Reply};
+use state::clients::Session;
+use state::error::CommandError;
+use state::flow::budget::{Balance, Overdrawn, SMALL};
 
 /// A reply that shows each of its values once is at most so many times as long as they are in memory.
 const EXPANSION: usize = 16;

@@ -16,11 +16,12 @@
 
 use crate::confined::tokens::Token::{self, Sign, Text, Word};
 use crate::confined::tokens::split;
-use commands::facts::NodeFacts;
-use commands::functions::Library;
 use commands::table::{Flags, ScriptCall, Trait};
-use commands::{Command, Run, Table, script_name};
+use commands::{Command, Run, Table};
 use resp::Args;
+use state::facts::NodeFacts;
+use state::scripting::functions::Library;
+use state::scripting::script_name;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 

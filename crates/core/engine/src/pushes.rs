@@ -1,11 +1,12 @@
 //! Makes the pushes for clients that subscribe, track keys or monitor. The node takes and delivers them.
 
 use crate::Engine;
-use commands::subscribers::Push;
+use commands::Command;
 use commands::table::{Flags, Trait};
-use commands::{Command, Published, Session};
 use resp::Args;
 use slot::SlotSet;
+use state::clients::Session;
+use state::pushes::subscribers::{Published, Push};
 use std::sync::Arc;
 
 impl Engine {

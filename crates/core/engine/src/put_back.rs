@@ -1,9 +1,11 @@
 //! Runs the writes that put pops back ([`commands::put_back`]).
 
 use crate::{Engine, Found, How, Outcome};
-use commands::pops::Pop;
-use commands::{CommandError, Run, Session};
+use commands::Run;
 use resp::{Args, Reply};
+use state::clients::Session;
+use state::clients::pops::Pop;
+use state::error::CommandError;
 
 impl Engine {
     /// Sets whether replies wait for the AOF or for sync commit. Then sessions note what their replies show, and keep their pops.

@@ -13,11 +13,12 @@
 //! 2. A transaction counts as a whole, when EXEC has run, and so does a script. What replicas get counts command by command.
 
 use super::{Engine, Found, Random};
-use commands::statistics::HotKeyRules;
+use commands::Run;
 use commands::table::Trait;
-use commands::{ReplyMode, Run, Session};
 use resp::{Args, Mark, Reply};
 use slot::Slot;
+use state::clients::{ReplyMode, Session};
+use state::statistics::HotKeyRules;
 
 /// Which commands are looked at.
 #[derive(Debug)]

@@ -1,14 +1,15 @@
 //! Settings that nearly every command needs, read from the configuration once a version.
 
 use acl::{Renames, UserId};
-use commands::command_log::LogKind;
+use commands::TypeLimits;
 use commands::dump::value;
-use commands::tracking::TableLimit;
-use commands::{Session, TypeLimits};
 use config::{Config, MaxmemoryPolicy, OutputLimit, OutputLimits};
 use keyspace::{Access, Expired, Keyspace, Touch, Victims, Worth};
 use rdb::file::Usage;
 use resp::Limits;
+use state::clients::Session;
+use state::pushes::tracking::TableLimit;
+use state::statistics::command_log::LogKind;
 use std::sync::Arc;
 
 /// Bytes of commands that are parsed together, about. Between two chunks, writes can be held back.

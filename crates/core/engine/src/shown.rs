@@ -5,10 +5,13 @@
 
 use crate::{Engine, Found};
 use canary::{Bug, is_planted};
+use commands::Queued;
 use commands::table::{Flags, ScriptCall, Trait};
-use commands::{Command, CommandError, Run, Session};
+use commands::{Command, Run};
 use replication::sync::{Changed, Shown, Stage};
 use resp::Args;
+use state::clients::Session;
+use state::error::CommandError;
 
 /// Returns whether a command reads or changes keys or functions.
 pub(crate) fn has_data(row: &Command) -> bool {

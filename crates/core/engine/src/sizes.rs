@@ -6,10 +6,11 @@
 
 use super::Engine;
 use super::long_replies::is_of_share;
-use commands::command_log::LogKind;
+use commands::Command;
 use commands::table::Flags;
-use commands::{Command, ReplyMode, Session};
 use resp::{Args, Mark, Reply};
+use state::clients::{ReplyMode, Session};
+use state::statistics::command_log::LogKind;
 
 impl Engine {
     /// Keeps a command that has just run if it is large, or its reply is. The reply begins at `mark`.

@@ -17,11 +17,13 @@
 //!    [`Session::spent_ns`]. Waiting does not count.
 
 use super::{Engine, Found};
-use commands::command_log::LogKind;
+use commands::Row;
 use commands::table::Flags;
-use commands::{LatencyEvent, Row, Session};
 use quanta::Clock;
 use resp::Args;
+use state::clients::Session;
+use state::statistics::LatencyEvent;
+use state::statistics::command_log::LogKind;
 
 /// The most calls that are measured together.
 const TOGETHER: u64 = 8;

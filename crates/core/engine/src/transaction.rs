@@ -6,9 +6,12 @@
 //! commands can be undone. If the trial fails, EXEC is planned again, and gets all keys of the node.
 
 use super::{CoreState, Engine, Found, How, KeysAre, Outcome, Request, Shut, after_command, begin_command};
-use commands::{CommandError, Later, ReplyMode, Run, Session, Transaction};
+use commands::Queued;
+use commands::{Later, Run};
 use resp::{Args, Reply};
 use slot::Slot;
+use state::clients::{ReplyMode, Session, Transaction};
+use state::error::CommandError;
 
 /// Bytes of MULTI as clients send it.
 const MULTI: usize = 15;

@@ -2,9 +2,10 @@
 
 use crate::Engine;
 use commands::table::EveryCore;
-use commands::{Clients, Gathered, Session, Visit};
+use commands::{Clients, Gathered, Visit};
 use resp::Args;
 use slot::Slot;
+use state::clients::Session;
 
 /// What a visit needs to know of its core, beside the engine. [`Visit`] has the same fields.
 pub struct VisitedCore<'a> {

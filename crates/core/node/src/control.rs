@@ -12,13 +12,16 @@ use crate::message::errand::{Errand, Ran};
 use crate::message::load::{LoadPart, Loaded};
 use crate::message::migrate::{Shipment, Shipped};
 use crate::message::tour::Cut;
-use commands::facts::{ProcessFacts, ReplicationFacts};
-use commands::subscribers::Push;
-use commands::{CommandError, Published, Run, Session, Table};
+use commands::{Run, Table};
 use config::Config;
 use engine::SnapshotPart;
 use resp::{OwnedBatch, Reply};
 use slot::Slot;
+use state::clients::Session;
+use state::error::CommandError;
+use state::facts::ProcessFacts;
+use state::pushes::subscribers::{Published, Push};
+use state::replication::ReplicationFacts;
 use std::sync::Arc;
 
 /// A command that the control plane answers.
@@ -52,7 +55,7 @@ pub struct PartRequest {
     /// For how long the reply is of use, in milliseconds.
     pub timeout_ms: u64,
     /// Tells that the reply is of no use any more.
-    pub cancel: commands::indexing::Cancel,
+    pub cancel: state::searches::Cancel,
 }
 
 /// The result of a [`PartRequest`].

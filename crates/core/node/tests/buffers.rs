@@ -1,8 +1,8 @@
 //! The buffer budget: who waits for memory, who is closed, and what it costs the keys.
 
 use crate::harness::{Node, brief, key_of};
-use commands::budget::{Balance, Budget, Buffers, Claim, Holding, Overdrawn, Use};
 use node::{ConnId, Output};
+use state::flow::budget::{Balance, Budget, Buffers, Claim, Holding, Overdrawn, Use};
 use std::sync::Arc;
 
 /// The bytes of each list, about, and of its reply.

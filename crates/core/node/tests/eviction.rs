@@ -1,8 +1,8 @@
 //! `maxmemory` on many cores, while they park and wake, and while slots are locked.
 
 use crate::harness::{Node, key_of};
-use commands::statistics::WaitReason;
 use node::{Core, Elsewhere};
+use state::statistics::WaitReason;
 
 /// Returns a node into which more was written than fits.
 fn full_cache(cores: u8) -> Node {

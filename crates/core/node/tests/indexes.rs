@@ -1,9 +1,9 @@
 //! The builds of indexes: their steps, their memory, and what waits for them.
 
 use crate::harness::Node;
-use commands::facts::ReplicationFacts;
-use commands::health::Verdict;
 use node::{Core, FromControl};
+use state::health::Verdict;
+use state::replication::ReplicationFacts;
 use std::sync::Arc;
 
 /// A graph that is cheap to build.

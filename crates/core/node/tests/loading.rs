@@ -1,8 +1,8 @@
 //! Clients of a replica that loads its primary's data: they wait for a short load, and are refused in a long one.
 
 use crate::harness::{Node, key_of};
-use commands::facts::ReplicationFacts;
 use node::FromControl;
+use state::replication::ReplicationFacts;
 use std::sync::Arc;
 
 /// The control plane tells how replication stands, so many milliseconds later. Returns what the client gets.

@@ -2,9 +2,9 @@
 
 use crate::harness::{Node, brief, key_of};
 use cluster::{ClusterState, NodeId, RoutingMap, RoutingNode};
-use commands::facts::ReplicationFacts;
 use node::FromControl;
 use slot::{SLOT_COUNT, Slot, SlotSet};
+use state::replication::ReplicationFacts;
 use std::sync::Arc;
 
 /// The tag `a` has a slot of core 1 of two, the tag `b` one of core 0.

@@ -3,9 +3,9 @@
 use crate::harness::Node;
 use crate::open_slots::map;
 use cluster::{PlainPrimary, PlainRoute};
-use commands::facts::ReplicationFacts;
-use commands::hand_over;
 use node::FromControl;
+use state::plain::hand_over;
+use state::replication::ReplicationFacts;
 use std::sync::Arc;
 
 fn keys_after_ticks(node: &mut Node) -> usize {

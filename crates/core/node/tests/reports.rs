@@ -2,9 +2,9 @@
 
 use crate::harness::{Node, key_of};
 use crate::open_slots::map;
-use commands::facts::{LinkState, PrimaryFacts, ReplicationFacts};
 use node::{FromControl, ToCluster, ToControl};
 use resp::Reply;
+use state::replication::{LinkState, PrimaryFacts, ReplicationFacts};
 use std::sync::Arc;
 
 fn routing(version: u64) -> FromControl {

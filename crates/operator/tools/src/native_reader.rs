@@ -1,8 +1,8 @@
 //! Reads the keys of a snapshot in the native format of Ringslot. Damage costs only the keys that it touches.
 
 use crate::key_reader::{Found, Visit, reading_limits};
-use commands::facts::REDIS_VERSION;
 use native_snapshot::{Corrupt, Facts, MAGIC, Salvaged, Salvager};
+use state::facts::REDIS_VERSION;
 use std::error::Error;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};

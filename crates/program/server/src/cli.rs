@@ -12,8 +12,8 @@
 
 use crate::{config_check, doctor_report, health, local_cluster, logging, start};
 use clap::{Parser, Subcommand};
-use commands::reason;
 use config::{Launch, Sources, glob};
+use state::error::reason;
 use std::error::Error;
 use std::ffi::{OsStr, OsString};
 use std::io::Read;
@@ -134,7 +134,7 @@ fn request(args: &[OsString]) -> Request {
 fn version_line() -> String {
     format!(
         "Ringslot server v={} ringslot={} sha=00000000 bits={} malloc=mimalloc build={:016x}",
-        commands::facts::REDIS_VERSION,
+        state::facts::REDIS_VERSION,
         env!("CARGO_PKG_VERSION"),
         usize::BITS,
         build_id(),

@@ -12,8 +12,8 @@
 //! Otherwise the last `dir` counts, as in Redis, and the log tells if an option has overridden the file. No file is moved.
 
 use crate::control::storage::places::path;
-use commands::reason;
 use config::{Config, Id};
+use state::error::reason;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;

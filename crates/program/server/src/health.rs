@@ -15,7 +15,7 @@
 pub mod command;
 pub mod socket;
 
-pub use commands::health::Verdict;
+pub use state::health::Verdict;
 
 use crate::assembly::Access;
 use crate::messages::Inbound;

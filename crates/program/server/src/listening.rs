@@ -10,9 +10,9 @@
 //!    kernel lacks its protocol. Any other problem with an address is an error that names the address.
 //! 3. The sockets of an address are opened in the order of their cores. `Io::steer_connections` relies on that.
 
-use commands::core_ports::CorePorts;
 use config::Config;
 use runtime::data::{Listener, ListenerChange, TcpOptions, check_free, overlap};
+use state::clients::core_ports::CorePorts;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
@@ -314,7 +314,7 @@ fn is_unsupported(error: &io::Error) -> bool {
 
 /// Returns the text that Redis has for an error.
 fn reason(error: &io::Error) -> String {
-    let text = commands::reason(error);
+    let text = state::error::reason(error);
     match error.raw_os_error() {
         Some(_) => format!("bind: {text}"),
         None => text.replace("failed to lookup address information: ", ""),

@@ -7,7 +7,7 @@
 
 use crate::listeners::{heard, new_world};
 use crate::world::{Failure, World, catch_panic};
-use commands::statistics::StopKind;
+use state::statistics::StopKind;
 
 const WORKERS: usize = 3;
 /// The hash tags between which the lists move.

@@ -10,8 +10,8 @@
 
 use crate::model::{Key, Op, text};
 use crate::world::{Failure, World, catch_panic, new_core_of};
-use commands::facts::NodeFacts;
 use node::Random;
+use state::facts::NodeFacts;
 use std::collections::VecDeque;
 use std::sync::Arc;
 

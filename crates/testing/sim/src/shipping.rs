@@ -3,9 +3,9 @@
 use crate::model::{Outcome, State};
 use crate::world::replay::add_keys;
 use crate::world::{World, conn, new_core};
-use commands::CommandError;
 use commands::migrate::Dialogue;
 use node::{FromControl, Shipment, Shipped};
+use state::error::CommandError;
 use std::sync::Arc;
 
 impl World {

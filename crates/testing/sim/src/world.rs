@@ -26,13 +26,13 @@ use crate::history::{Orders, linearize};
 use crate::model::{Key, Op};
 use crate::queues;
 use commands::Now;
-use commands::facts::NodeFacts;
 use cross_core::order::Order;
 use hold::Hold;
 use node::{
     ConnId, Core, FromControl, Message, Newcomer, Output, Random, Sealed, Setup, Share, Shipment, ToAdmin,
     ToControl, ToReplication,
 };
+use state::facts::NodeFacts;
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! Runs a small fixed set of seeds in every test run, in chunks that run side by side. `make sim` runs more seeds.
 
-use commands::statistics::WaitReason;
 use sim::Failure;
 use sim::fleet::{self, Pairs, Plot, SYNC_CANARIES, Summary, SyncRun};
 use sim::world::{COMPRESSING, CROSSINGS, Way};
+use state::statistics::WaitReason;
 
 /// How long a cluster runs here, and a node with a failing disk; seconds of simulated time.
 const CLUSTER_S: u64 = 120;

@@ -4,12 +4,12 @@
 //! command looks at no other key.
 
 use crate::admin::totals::counted_slots;
-use crate::error::CommandError;
 use crate::framework::extension::type_name;
 use crate::framework::table::{Command, EveryCore, Flags, Run, Trait};
 use crate::framework::{Exec, Gathered, RankedKey, Visit};
 use crate::spec::help;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 

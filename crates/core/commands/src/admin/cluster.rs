@@ -12,15 +12,15 @@
 
 use super::slot_export::{cancelslotmigrations, check_no_job, getslotmigrations, migrateslots};
 use super::slot_import::{migration, syncslots};
-use crate::error::CommandError;
 use crate::framework::blocking::until_of_milliseconds;
 use crate::framework::control::parse_slot;
 use crate::framework::table::{Command, Flags, Run, Trait};
 use crate::framework::{ClusterExec, Exec, ToCount};
-use crate::state::core_ports::{divide_shards, divide_slots};
 use cluster::{ClusterError, FailoverKind, NodeView, ShardNodeView};
 use resp::{Args, Reply, parse_integer};
 use slot::{Slot, SlotRange, SlotSet};
+use state::clients::core_ports::{divide_shards, divide_slots};
+use state::error::CommandError;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 
@@ -771,3 +771,6 @@ mod tests {
         assert!(node.run("CLUSTER INFO").contains("cluster_known_nodes:1"));
     }
 }
+
+#[cfg(test)]
+mod core_ports_tests;

@@ -1,11 +1,11 @@
 //! COMMANDLOG and SLOWLOG, which shows the first of its three logs. The logs themselves are in `state/command_log.rs`.
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::table::{Command, Flags, Handler, Run};
 use crate::spec::help;
-use crate::state::command_log::LogKind;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::statistics::command_log::LogKind;
 use std::collections::VecDeque;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;

@@ -7,13 +7,13 @@
 //! machine what a directive asks for, and writing the file (the shell does both when it gets a
 //! [`ControlAction`]).
 
-use crate::error::CommandError;
 use crate::framework::table::{Command, EveryCore, Flags, Run};
 use crate::framework::{ControlAction, ControlExec, Exec, Gathered, Visit};
-use crate::state::command_log::{LogKind, Sums};
-use crate::statistics::Latencies;
 use config::SetContext;
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::statistics::Latencies;
+use state::statistics::command_log::{LogKind, Sums};
 
 type Result = std::result::Result<(), CommandError>;
 
@@ -125,7 +125,7 @@ const HELP: &[&str] = &[
 mod tests {
     use super::*;
     use crate::scenario::MiniNode;
-    use crate::state::facts::NodeFacts;
+    use state::facts::NodeFacts;
     use std::sync::Arc;
 
     #[test]

@@ -24,13 +24,13 @@ mod tests;
 
 pub use digest::are_same;
 
-use crate::error::CommandError;
 use crate::framework::table::{Command, EveryCore, Flags, Run};
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::CoreChoice;
 use datatypes::list;
 use keyspace::Entry;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::facts::CoreChoice;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 

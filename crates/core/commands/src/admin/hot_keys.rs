@@ -1,14 +1,14 @@
 //! HOTKEYS: the keys that are accessed most, as Valkey 9.2 documents it.
 //!
-//! Each core counts a sample of the accesses that it serves ([`HotKeys`](crate::statistics::HotKeys)); `engine` chooses the
+//! Each core counts a sample of the accesses that it serves ([`HotKeys`](state::statistics::HotKeys)); `engine` chooses the
 //! sample. A key is on one core, unless its slot was lent during the window: then its rates are added.
 
-use crate::error::CommandError;
 use crate::framework::table::{Command, EveryCore, Flags, Run};
 use crate::framework::{Exec, Gathered, RankedKey, Visit};
 use crate::spec::help;
-use crate::statistics::HotKeyRules;
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::statistics::HotKeyRules;
 
 type Result = std::result::Result<(), CommandError>;
 

@@ -1,10 +1,10 @@
 //! LOLWUT: a picture of the hash slots as a ring, in which each core has a pattern of its own, and the server's version.
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::table::{Command, Flags, Run};
 use resp::{Args, Reply, parse_integer};
 use slot::{SLOT_COUNT, Slot};
+use state::error::CommandError;
 use std::f64::consts::TAU;
 
 /// LOLWUT.

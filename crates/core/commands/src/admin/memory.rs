@@ -17,14 +17,14 @@ mod doctor;
 pub(crate) mod figures;
 
 use crate::admin::totals;
-use crate::error::CommandError;
 use crate::framework::table::{Command, EveryCore, Flags, Run, Trait, at};
 use crate::framework::words::write_double;
 use crate::framework::{Exec, Gathered, Visit};
 use crate::spec::help;
-use crate::spec::key_flags::RO;
 use figures::{Figures, bytes};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::RO;
 use std::fmt::Write;
 
 type Outcome = Result<(), CommandError>;

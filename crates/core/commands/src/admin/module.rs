@@ -1,11 +1,11 @@
 //! MODULE: LIST names the modules of Redis that are built in. The subcommands that would load or unload one are refused.
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::table::{Command, Flags, Run};
 use crate::spec::help;
 use config::modules::BUILT_IN;
 use resp::{Args, Reply};
+use state::error::CommandError;
 
 type Result = std::result::Result<(), CommandError>;
 

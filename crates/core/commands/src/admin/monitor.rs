@@ -6,13 +6,13 @@
 //!
 //! Commands of administrators are not shown, nor are passwords.
 
-use crate::error::CommandError;
 use crate::framework::table::{Command, Flags, Run};
 use crate::framework::{Exec, Now};
-use crate::state::Session;
-use crate::state::secrets::is_secret;
-use crate::state::subscribers::{Kind, Subscriptions};
 use resp::{Args, Reply};
+use state::clients::Session;
+use state::clients::secrets::is_secret;
+use state::error::CommandError;
+use state::pushes::subscribers::{Kind, Subscriptions};
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;

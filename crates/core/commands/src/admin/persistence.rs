@@ -3,10 +3,10 @@
 //! All of them run on the control plane, which writes the files ([`ReplicationExec`]). No command makes the cores stop:
 //! SAVE differs from BGSAVE only in that its reply leaves when the snapshot is complete, and not at its cut.
 
-use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, Run, Trait};
 use crate::framework::{ReplicationAction, ReplicationExec};
 use resp::{Args, Reply};
+use state::error::CommandError;
 
 type Result = std::result::Result<(), CommandError>;
 
@@ -110,7 +110,7 @@ fn bgrewriteaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply)
 mod tests {
     use super::*;
     use crate::scenario::MiniNode;
-    use crate::state::facts::{JournalFacts, WriteFacts};
+    use state::facts::{JournalFacts, WriteFacts};
 
     /// Runs a command, and returns its reply and the action that it asks for.
     fn run(node: &mut MiniNode, line: &str) -> (String, Option<ReplicationAction>) {

@@ -9,16 +9,16 @@
 //!                          any core     any core: `Session`   control plane --takes the connection--> stream
 //! ```
 
-use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, Run, Trait};
 use crate::framework::words::is;
 use crate::framework::{Exec, ReplicationAction, ReplicationExec, blocking};
-use crate::state::facts::{FailoverState, LinkState};
 use rdb::FIRST_VALKEY_VERSION;
 use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use replication::Without;
 use replication::sync::CopyFacts;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::replication::{FailoverState, LinkState};
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;
@@ -218,7 +218,7 @@ fn replicaof(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) ->
     let port = parse_integer(port)
         .and_then(|port| u16::try_from(port).ok())
         .ok_or_else(CommandError::bad_primary_port)?;
-    let same = |primary: &crate::state::facts::PrimaryFacts| {
+    let same = |primary: &state::replication::PrimaryFacts| {
         primary.port == port && host.eq_ignore_ascii_case(primary.host.as_bytes())
     };
     if cx.facts.primary.as_ref().is_some_and(same) && cx.facts.stopped_by.is_none() {
@@ -340,7 +340,7 @@ fn failover(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> 
         return Err(CommandError::failover_force_alone());
     }
     if let Some((host, port)) = &to {
-        let is_it = |replica: &&crate::state::facts::ReplicaRow| {
+        let is_it = |replica: &&state::replication::ReplicaRow| {
             replica.address.eq_ignore_ascii_case(host) && replica.port == *port
         };
         let replica =
@@ -357,8 +357,8 @@ fn failover(cx: &mut ReplicationExec<'_>, args: Args<'_>, reply: &mut Reply) -> 
 mod tests {
     use super::*;
     use crate::scenario::{MiniNode, replica};
-    use crate::state::facts::{LinkState, PrimaryFacts};
     use replication::ReplicationId;
+    use state::replication::{LinkState, PrimaryFacts};
 
     fn of_a_replica() -> MiniNode {
         let mut node = MiniNode::new(&[]);

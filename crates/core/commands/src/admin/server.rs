@@ -3,11 +3,11 @@
 //! The other server commands have files of their own: `info.rs`, `config_cmd.rs`, `command.rs`, `debug.rs`. Commands
 //! that empty or count databases are in `keys/databases.rs`.
 
-use crate::error::CommandError;
 use crate::framework::table::{Command, Flags, Run, Trait};
 use crate::framework::{ControlAction, ControlExec, Exec};
 use config::Shutdown;
 use resp::{Args, Reply};
+use state::error::CommandError;
 
 type Result = std::result::Result<(), CommandError>;
 

@@ -2,16 +2,16 @@
 //!
 //! They check the arguments and keep the list of jobs. The jobs themselves run on the control plane.
 
-use crate::error::CommandError;
 use crate::framework::exec::ExportOrder;
 use crate::framework::{ClusterExec, Now};
-use crate::state::facts::NodeFacts;
 use cluster::{Cluster, NodeId, RoutingMap};
 use config::{Config, Id};
 use migration::{Job, Operation, SlotRanges, State};
 use replication::ReplicationId;
 use resp::{Args, Reply};
 use slot::SlotSet;
+use state::error::CommandError;
+use state::facts::NodeFacts;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 

@@ -2,11 +2,11 @@
 //! its link, and MIGRATION, with which operators of Redis 8.4 begin, show and cancel the same jobs.
 
 use super::slot_removal::parse_ranges;
-use crate::error::CommandError;
 use crate::framework::exec::{ExportOrder, ImportOrder};
 use crate::framework::{ClusterExec, ReplicationAction, ReplicationExec};
 use migration::{Job, Operation, SlotRanges, State, Step};
 use resp::{Args, Reply};
+use state::error::CommandError;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 

@@ -3,13 +3,13 @@
 //! 1. From a primary or a journal, they run without a look at who owns the slots: the bus may be behind the stream.
 //! 2. For a client, each core logs DEL for each of its keys, because only one family of servers knows either command.
 
-use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run};
 use crate::framework::{Effects, Event, Exec, Gathered, Happened, Visit};
 use cluster::ClusterError;
 use resp::{Args, Reply, format_integer, parse_integer};
 use slot::{Slot, SlotRange, SlotSet};
+use state::error::CommandError;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 

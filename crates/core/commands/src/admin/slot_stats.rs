@@ -6,16 +6,16 @@
 //! ```
 //!
 //! Both answer only for slots of this node's shard. The keys are counted in any case, and the rest with
-//! `cluster-slot-stats-enabled`. Each core has counters of its own ([`SlotUses`](crate::statistics::SlotUses)), which `engine`
+//! `cluster-slot-stats-enabled`. Each core has counters of its own ([`SlotUses`](state::statistics::SlotUses)), which `engine`
 //! raises.
 
-use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, SlotFigures, Visit};
-use crate::statistics::is_ours;
 use resp::{Args, Reply, parse_integer};
 use slot::{SLOT_COUNT, Slot};
+use state::error::CommandError;
+use state::statistics::is_ours;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
 

@@ -1,10 +1,10 @@
 //! STATSHISTORY: the samples behind the charts of the console. The command is Ringslot's own. The console of one node sends
 //! it to the others.
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::table::{Command, Flags, Run};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// STATSHISTORY.
 pub const TABLE: &[Command] = &[Command::running("statshistory", Run::Here(stats_history))

@@ -4,10 +4,10 @@
 //! ([`leaves_out_slots`]), they are the sum of the visits, each of which waits for the slots that its core has lent.
 
 use crate::framework::{Gathered, Visit};
-use crate::state::facts::CoreFacts;
-use crate::statistics::{CoreRow, DatabaseRow};
 use keyspace::KeyCounts;
 use slot::Slot;
+use state::facts::CoreFacts;
+use state::statistics::{CoreRow, DatabaseRow};
 
 /// Returns whether the keys of some slots may not count: a client asks for one `slice`, or the node hides keys.
 pub(crate) fn leaves_out_slots(facts: &CoreFacts, slice: Option<u8>) -> bool {

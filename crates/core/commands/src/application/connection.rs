@@ -1,6 +1,6 @@
 //! Commands about the client's own connection, and those that set a cluster client's mode.
 //!
-//! These commands read and change only the [`Session`](crate::state::Session), which travels with the
+//! These commands read and change only the [`Session`](state::clients::Session), which travels with the
 //! client's commands, so they run on any core. CLIENT is in `client.rs`.
 //!
 //! 1. A client is the user `default` until it logs in as another. If that user is on and has no password, the client is
@@ -8,12 +8,13 @@
 //! 2. HELLO changes nothing unless all its options are valid and the client is authenticated, if only by
 //!    HELLO's own AUTH.
 
-use crate::error::{CommandError, Way};
 use crate::framework::Exec;
 use crate::framework::table::{Categories, Command, Flags, Handler, Run, Trait};
-use crate::state::acl_log::{Attempt, Refused};
-use crate::state::{ReplyMode, hand_over};
 use resp::{Args, Protocol, Reply, parse_integer};
+use state::clients::ReplyMode;
+use state::clients::acl_log::{Attempt, Refused};
+use state::error::{CommandError, Way};
+use state::plain::hand_over;
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;
@@ -245,7 +246,7 @@ fn asking(cx: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 mod tests {
     use super::*;
     use crate::scenario::MiniNode;
-    use crate::state::facts::ReplicationFacts;
+    use state::replication::ReplicationFacts;
 
     #[test]
     fn commands_change_the_session() {

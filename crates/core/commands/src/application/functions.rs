@@ -1,16 +1,16 @@
 //! Functions: FCALL, FUNCTION.
 //!
 //! The engine runs the code of libraries, and knows their functions (`engine/src/functions.rs`). The node keeps the code for
-//! all cores and for replicas ([`crate::state::functions::Functions`]).
+//! all cores and for replicas ([`state::scripting::functions::Functions`]).
 
 use crate::application::scripting::{call, is_flush, kill_here, killed, read_only_call};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, ScriptCall, Trait};
-use crate::state::functions::{Library, Named, Shared};
 use rdb::dump::{COMMON_VERSION, seal};
 use rdb::file::write_function;
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::scripting::functions::{Library, Named, Shared};
 
 type Result = std::result::Result<(), CommandError>;
 

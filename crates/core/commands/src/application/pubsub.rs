@@ -1,16 +1,16 @@
 //! Publish and subscribe: SUBSCRIBE, PUBLISH, PUBSUB and the commands like them.
 //!
-//! A subscription is one of the client and of the whole node ([`audience`](crate::state::subscribers)), so these commands run on any
+//! A subscription is one of the client and of the whole node ([`audience`](state::pushes::subscribers)), so these commands run on any
 //! core. Who gets a message is decided when PUBLISH runs; `node` brings it there.
 //!
 //! PUBLISH reaches more nodes: in a cluster by the bus, outside of one the replicas, by the log.
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::table::{Command, Flags, Handler, KeySpec, Run, Trait, at, through};
-use crate::spec::key_flags::NOT_KEY;
-use crate::state::subscribers::{Kind, Published, Subscriptions};
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::flags::key_flags::NOT_KEY;
+use state::pushes::subscribers::{Kind, Published, Subscriptions};
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;
@@ -263,8 +263,8 @@ const HELP: &[&str] = &[
 #[cfg(test)]
 mod tests {
     use crate::scenario::MiniNode;
-    use crate::state::subscribers::{Audience, Notice, Push, Seat};
     use resp::{Protocol, Reply};
+    use state::pushes::subscribers::{Audience, Notice, Push, Seat};
     use std::sync::Arc;
 
     /// Returns the pushes that a message makes: for whom, and with which first word.

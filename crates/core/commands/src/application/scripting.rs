@@ -1,17 +1,17 @@
 //! Scripts: EVAL, EVALSHA, SCRIPT.
 //!
 //! The engine runs scripts, and calls back for each command in them (`engine/src/script.rs`). The node keeps the texts for
-//! all cores ([`Scripts`](crate::state::Scripts)).
+//! all cores ([`Scripts`](state::scripting::Scripts)).
 
-use crate::error::CommandError;
 use crate::framework::table::{
     Begin, Categories, Command, EveryCore, Find, Flags, KeyFlags, KeySpec, Run, ScriptCall,
 };
 use crate::framework::{Exec, Gathered, Visit};
-use crate::spec::key_flags::{ACCESS, RO, RW, UPDATE};
-use crate::state::facts::SlowScript;
-use crate::state::script_name;
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::facts::SlowScript;
+use state::flags::key_flags::{ACCESS, RO, RW, UPDATE};
+use state::scripting::script_name;
 
 type Result = std::result::Result<(), CommandError>;
 

@@ -8,13 +8,13 @@
 use super::acl_catalog;
 use super::client::line_of_session;
 use super::command::called_by;
-use crate::error::{CommandError, Way};
 use crate::framework::rights::{Call, check};
 use crate::framework::table::{Categories, Command, Flags, Run};
 use crate::framework::{ControlAction, ControlExec, Exec};
-use crate::state::acl_log::Entry;
 use acl::{BadRule, Selector, User};
 use resp::{Args, Reply, parse_integer};
+use state::clients::acl_log::Entry;
+use state::error::{CommandError, Way};
 use std::sync::Arc;
 
 type Result = std::result::Result<(), CommandError>;

@@ -15,20 +15,20 @@
 mod value;
 
 use crate::data::scan::{Filter, collection};
-use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::extension::type_name;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait, at};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Table, Visit};
 use crate::spec::help;
-use crate::spec::key_flags::{ACCESS, RO};
-use crate::state::facts::CoreFacts;
-use crate::state::key_reading::Reading;
 use config::Config;
 use keyspace::{Cursor, Entry};
 use resp::{Args, Protocol, Reply, parse_integer};
 use slot::Slot;
+use state::clients::key_reading::Reading;
+use state::error::CommandError;
+use state::facts::CoreFacts;
+use state::flags::key_flags::{ACCESS, RO};
 
 type Outcome = Result<(), CommandError>;
 

@@ -6,20 +6,21 @@
 //! 2. A client that has not logged in is treated as a new one by the node to which it comes.
 //! 3. What the other node cannot know counts as changed: watched keys, and all keys in the client's cache.
 
+use super::revocation::has_lost_rights;
+use super::transaction::Queued;
 use crate::application::connection::is_attribute;
-use crate::error::CommandError;
 use crate::framework::table::{Command, Flags, Run, Trait};
 use crate::framework::{Exec, Table};
-use crate::state::facts::NodeFacts;
-use crate::state::subscribers::{Kind, Notice, Subscriptions};
-use crate::state::tracking::{Options, Tracker};
-use crate::state::transaction::{Transaction, Watched};
-use crate::state::{ReplyMode, Session};
 use canary::{Bug, is_planted};
 use cluster::{NodeId, PlainRoute};
 use config::Config;
 use relay::{Greeting, Purpose};
 use resp::{Args, Protocol, Reply};
+use state::clients::{ReplyMode, Session, Transaction, Watched};
+use state::error::CommandError;
+use state::facts::NodeFacts;
+use state::pushes::subscribers::{Kind, Notice, Subscriptions};
+use state::pushes::tracking::{Options, Tracker};
 use std::sync::Arc;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
@@ -190,7 +191,7 @@ pub fn restore(
         session.tracker.insert(Tracker::new(&node.audience, session.id, session.seat)).set(tracking);
     }
     session.rely_on(config.users());
-    if session.has_lost_rights(config) || session.gets_pushes() && !session.is_admitted(config.users()) {
+    if has_lost_rights(&session, config) || session.gets_pushes() && !session.is_admitted(config.users()) {
         return Err(CommandError::relay_state_is_unfit());
     }
     if session.is_subscribed()

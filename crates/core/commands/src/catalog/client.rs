@@ -18,11 +18,11 @@ mod tracking;
 pub(super) use list::line_of_session;
 
 use crate::application::connection::{client_name, is_attribute};
-use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Handler, Run, Trait};
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::ReplyMode;
 use resp::{Args, Reply, parse_integer};
+use state::clients::ReplyMode;
+use state::error::CommandError;
 use std::sync::Arc;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
@@ -376,7 +376,7 @@ const HELP: &[&str] = &[
 mod tests {
     use super::*;
     use crate::scenario::{CALLER, MiniNode};
-    use crate::state::subscribers::{Seat, Subscriptions};
+    use state::pushes::subscribers::{Seat, Subscriptions};
 
     #[test]
     fn reply_mode_is_set_and_silence_is_kept() {
@@ -459,7 +459,7 @@ mod tests {
 
     #[test]
     fn all_lines_have_the_same_fields_whatever_their_values_are() {
-        use crate::state::facts::{LinkClient, PrimaryFacts, ReplicaRow, ReplicationFacts};
+        use state::replication::{LinkClient, PrimaryFacts, ReplicaRow, ReplicationFacts};
         let mut node = MiniNode::new(&[]);
         let client = |id| LinkClient { id, ..LinkClient::default() };
         node.facts(0).replication = Arc::new(ReplicationFacts {
@@ -485,7 +485,7 @@ mod tests {
 
     #[test]
     fn links_are_listed_and_closed_as_clients() {
-        use crate::state::facts::{LinkClient, PrimaryFacts, ReplicaRow, ReplicationFacts};
+        use state::replication::{LinkClient, PrimaryFacts, ReplicaRow, ReplicationFacts};
         let mut node = MiniNode::new(&[]);
         let client = |id| LinkClient { id, peer: format!("10.0.0.7:{id}").into(), ..LinkClient::default() };
         let replicas = [20, 21].map(|id| ReplicaRow { client: client(id), ..ReplicaRow::default() }).to_vec();

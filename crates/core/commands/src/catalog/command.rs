@@ -6,7 +6,6 @@
 //! For a few commands the options decide how a key is used: SET overwrites, but with GET it also
 //! reads. GETKEYSANDFLAGS tells how the given call uses its keys.
 
-use crate::error::CommandError;
 use crate::framework::rights::flags_of;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Run};
 use crate::framework::{Exec, Row, Table};
@@ -14,6 +13,7 @@ use crate::spec::docs;
 use acl::Name;
 use config::Config;
 use resp::{Args, Reply};
+use state::error::CommandError;
 
 type Result = std::result::Result<(), CommandError>;
 

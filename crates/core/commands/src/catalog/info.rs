@@ -13,19 +13,20 @@ mod sync_commit;
 
 use crate::admin::memory::figures::{Figures, bytes, ratio};
 use crate::admin::totals::{add_core, counted_slots, leaves_out_slots};
-use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::{Exec, Gathered, Table, Visit};
-use crate::state::Session;
-use crate::state::command_log::LogKind;
-use crate::state::facts::{CoreFacts, DiskFault, LinkState, LoadFacts, PrimaryFacts, ReplicaRow, WriteFacts};
-use crate::state::health::{DiskTrouble, Verdict};
-use crate::statistics::{Latencies, Totals, WaitReason};
 use config::{Config, Id};
 use keyspace::{Sizes, ValueType};
 use replication::ReplicationId;
 use report::{Report, Value, human};
 use resp::{Args, Reply};
+use state::clients::Session;
+use state::error::CommandError;
+use state::facts::{CoreFacts, DiskFault, WriteFacts};
+use state::health::{DiskTrouble, Verdict};
+use state::replication::{LinkState, LoadFacts, PrimaryFacts, ReplicaRow};
+use state::statistics::command_log::LogKind;
+use state::statistics::{Latencies, Totals, WaitReason};
 use std::collections::BTreeSet;
 
 type Result = std::result::Result<(), CommandError>;
@@ -573,7 +574,7 @@ fn stats(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("slowlog_commands_time_ms_max", Value::two_digits(slow.highest as f64 / 1000.0));
     report.field("slowlog_commands_time_ms_sum", Value::two_digits(slow.total as f64 / 1000.0));
     let counts = cx.facts.node.acl_log.entries().counts;
-    for (refused, name) in crate::state::acl_log::Refused::IN_INFO {
+    for (refused, name) in state::clients::acl_log::Refused::IN_INFO {
         report.field(format!("acl_access_denied_{name}"), counts[refused as usize]);
     }
 }

@@ -10,12 +10,12 @@
 mod doctor;
 mod graph;
 
-use crate::error::CommandError;
 use crate::framework::table::{Command, EveryCore, Flags, Run};
 use crate::framework::{Exec, Gathered, Table, Visit};
 use crate::spec::help;
-use crate::statistics::{Latencies, LatencyEvent, Series};
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::statistics::{Latencies, LatencyEvent, Series};
 
 type Result = std::result::Result<(), CommandError>;
 

@@ -3,10 +3,10 @@
 //! A replica, a node that loads its AOF and `ringslot check` describe them alike. A node leaves users' data out, unless it has
 //! `hide-user-data-from-log no`.
 
-use crate::error::CommandError;
 use crate::framework::Table;
 use config::Config;
 use resp::Args;
+use state::error::CommandError;
 use std::borrow::Cow;
 use std::fmt;
 

@@ -6,17 +6,17 @@
 //!     WATCH key --> somebody changes the key                 --> EXEC: null, and nothing runs
 //! ```
 //!
-//! A session keeps what it has queued ([`Transaction`]) and the keys that it watches ([`Watched`](crate::Watched)); `node` decides what is
+//! A session keeps what it has queued ([`Transaction`]) and the keys that it watches ([`Watched`](state::clients::Watched)); `node` decides what is
 //! queued, and where EXEC runs.
 
-use crate::error::{CommandError, Way};
 use crate::framework::rights::{log_denial, permit};
 use crate::framework::table::{Categories, Command, Flags, KeySpec, Run, Trait, through};
 use crate::framework::{ClusterExec, Exec, Table, ToCount};
-use crate::spec::key_flags::RO;
-use crate::state::transaction::{Slots, Transaction, WatchedKey};
 use resp::{Args, Reply};
 use slot::Slot;
+use state::clients::{Transaction, WatchedKey};
+use state::error::{CommandError, Way};
+use state::flags::key_flags::RO;
 
 type Result = std::result::Result<(), CommandError>;
 
@@ -56,10 +56,18 @@ const ARGUMENT: usize = 8;
 /// the bus from its heartbeats.
 const MOST_ON_BUS: usize = 32;
 
-impl Transaction {
+/// The methods of a [`Transaction`] that need the rows of its commands.
+pub trait Queued {
     /// Queues a command. `first` is the slot of its first key. After an error nothing will run, and nothing is kept.
     /// `is_confined`: the command calls a script that ends at once and uses only the keys that it names.
-    pub fn push(&mut self, row: &Command, args: Args<'_>, first: Option<Slot>, is_confined: bool) {
+    fn push(&mut self, row: &Command, args: Args<'_>, first: Option<Slot>, is_confined: bool);
+
+    /// Calls `f` for each command, with the database in which it runs. `db` is the database of the first one.
+    fn for_each(&self, db: u16, f: impl FnMut(u16, &'static Command, Args<'_>));
+}
+
+impl Queued for Transaction {
+    fn push(&mut self, row: &Command, args: Args<'_>, first: Option<Slot>, is_confined: bool) {
         if self.has_failed {
             return;
         }
@@ -70,7 +78,7 @@ impl Transaction {
         self.lacking = self.lacking.or(Flags::ALL.without(row.flags));
         self.reaches |= row.reach.is_some();
         self.publishes |= row.has(Trait::Publishes) || row.has(Trait::NeedsSubscribers);
-        self.selected = self.selected_by(row, args).or(self.selected);
+        self.selected = selected_by(row, args, self.databases).or(self.selected);
         self.is_final |= match row.run {
             Run::Keys(_) => {
                 row.flags.has(Flags::NOSCRIPT) || row.reach.is_some() || row.has(Trait::ReachesOtherDatabases)
@@ -108,29 +116,20 @@ impl Transaction {
         }
     }
 
-    fn add_slot(&mut self, slot: Slot) {
-        self.slots = match self.slots {
-            Slots::None => Slots::One(slot),
-            Slots::One(one) if one == slot => self.slots,
-            _ => Slots::Several,
-        };
-    }
-
-    /// Calls `f` for each command, with the database in which it runs. `db` is the database of the first one.
-    pub fn for_each(&self, mut db: u16, mut f: impl FnMut(u16, &'static Command, Args<'_>)) {
+    fn for_each(&self, mut db: u16, mut f: impl FnMut(u16, &'static Command, Args<'_>)) {
         for at in 0..self.len() {
             let args = self.args(at);
             let Some((_, row)) = Table::standard().find(args) else { continue };
-            db = self.selected_by(row, args).unwrap_or(db);
+            db = selected_by(row, args, self.databases).unwrap_or(db);
             f(db, row, args);
         }
     }
+}
 
-    /// Returns the database that a command selects, if it is a SELECT that will not fail.
-    fn selected_by(&self, row: &Command, args: Args<'_>) -> Option<u16> {
-        let index = row.has(Trait::Selects).then(|| resp::parse_integer(args.get(1)))??;
-        u16::try_from(index).ok().filter(|&db| db < self.databases)
-    }
+/// Returns the database that a command selects, if it is a SELECT that will not fail on a node with so many databases.
+fn selected_by(row: &Command, args: Args<'_>, databases: u16) -> Option<u16> {
+    let index = row.has(Trait::Selects).then(|| resp::parse_integer(args.get(1)))??;
+    u16::try_from(index).ok().filter(|&db| db < databases)
 }
 
 /// MULTI

@@ -17,15 +17,15 @@ mod search;
 mod tests;
 mod write;
 
-use crate::error::{ArrayError, CommandError};
 use crate::framework::Exec;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Categories, Command, Flags, Handler, KeySpec, at};
-use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
-use crate::state::search::series::RESULT_BYTES;
 use arrays::{Array, Item, LAST_INDEX};
 use datatypes::extension::ExtensionRef;
 use resp::{Args, Reply};
+use state::error::{ArrayError, CommandError};
+use state::flags::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
+use state::searches::series::RESULT_BYTES;
 
 type Outcome = Result<(), CommandError>;
 

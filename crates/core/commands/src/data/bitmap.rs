@@ -10,14 +10,14 @@
 //!    bytes beyond the limit.
 
 use crate::data::string::{check_room, string};
-use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, KeySpec, at, through};
 use crate::framework::{Event, Exec, Removal};
-use crate::spec::key_flags::{ACCESS, OW, RO, RW, UPDATE, VARIABLE_FLAGS};
 use datatypes::bitfield::{Field, Overflow};
 use datatypes::bits::{self, Operation};
 use keyspace::{ExpiryChange, Form, INLINE_MAX, Key, NewValue, StrRef};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, OW, RO, RW, UPDATE, VARIABLE_FLAGS};
 use std::ops::Range;
 use std::sync::Arc;
 

@@ -14,17 +14,17 @@
 //! 5. A payload that some servers refuse is logged in another form (`framework/dump/portable.rs`).
 
 use crate::data::expire::is_over;
-use crate::error::CommandError;
 use crate::framework::dump::portable::{self, Portable};
 use crate::framework::dump::value;
 use crate::framework::later::{Restored, STEPS_FROM};
 use crate::framework::rights::Call;
 use crate::framework::table::{Categories, Command, Flags, KeySpec, Trait, at};
 use crate::framework::{Event, Exec, Removal, Steps};
-use crate::spec::key_flags::{ACCESS, OW, RO, RW, UPDATE};
 use keyspace::OwnedRecord;
 use rdb::file::Usage;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, OW, RO, RW, UPDATE};
 
 type Outcome<T = ()> = Result<T, CommandError>;
 

@@ -12,13 +12,13 @@
 //!
 //! So such a command removes no key by its time ([`is_over`]). If the key did expire, a DEL follows.
 
-use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Categories, Command, Flags, KeySpec, at};
 use crate::framework::{Event, Exec, Removal};
-use crate::spec::key_flags::{ACCESS, RO, RW, UPDATE};
 use keyspace::Key;
 use resp::{Args, Reply, format_integer, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, RO, RW, UPDATE};
 
 type Outcome = Result<(), CommandError>;
 

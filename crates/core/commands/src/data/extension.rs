@@ -1,9 +1,9 @@
 //! Changes a value of one of the types behind [`Extension`].
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use datatypes::extension::{Extension, Value};
 use keyspace::Key;
+use state::error::CommandError;
 
 /// Lets `change` change a value of the type `V`. That returns a result, and whether it has changed anything. Returns `None` if there is no key.
 #[inline]

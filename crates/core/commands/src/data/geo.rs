@@ -10,13 +10,13 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-use crate::error::CommandError;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at};
 use crate::framework::{Event, Exec};
-use crate::spec::key_flags::{ACCESS, OW, RO, RW, UPDATE};
 use datatypes::geo::{Position, Unit, distance, format_coordinate, format_distance};
 use datatypes::sorted_set::{Added, Conditions, SortedSet, SortedSetRef, parse_score};
 use resp::{Args, Reply, format_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, OW, RO, RW, UPDATE};
 
 type Outcome = Result<(), CommandError>;
 

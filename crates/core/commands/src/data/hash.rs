@@ -23,16 +23,16 @@ mod tests;
 mod usual_order;
 
 use crate::data::scan::collection::{self, Options};
-use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Categories, Command, Flags, KeySpec, at};
 use crate::framework::{Event, Exec};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 use datatypes::hash::{Hash, HashRef, SetExpiry};
 use datatypes::listpack::Item;
 use datatypes::{Decimal, IncrementError, LongDouble};
 use keyspace::Edit;
 use resp::{Args, Reply, format_integer, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 
 type Outcome = Result<(), CommandError>;
 

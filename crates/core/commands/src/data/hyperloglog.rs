@@ -13,13 +13,13 @@
 
 use crate::data::bitmap::{is_raw, overwrite};
 use crate::data::string::string;
-use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Flags, Run, at, through};
 use crate::framework::{Event, Exec};
-use crate::spec::key_flags::{ACCESS, INSERT, RO, RW};
 use datatypes::hyperloglog::{self as hll, Encoding, Hll, HllRef, REGISTERS};
 use keyspace::{Entry, ExpiryChange, Form, Key, NewValue, Spot};
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, INSERT, RO, RW};
 
 type Outcome = Result<(), CommandError>;
 

@@ -18,12 +18,10 @@ mod set;
 #[cfg(test)]
 mod tests;
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Categories, Command, Flags, Handler, KeySpec, Run, at, through};
 use crate::framework::words::is;
-use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use change::undo;
 use config::Announcement;
 use datatypes::extension::ExtensionRef;
@@ -31,6 +29,8 @@ use json::{Budget, Json, Origin, Path};
 use keyspace::Key;
 use replication::Product;
 use resp::{Args, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 
 pub use portable::KEEPS_EMPTIED;
 

@@ -10,19 +10,19 @@ mod object;
 mod tests;
 
 use super::time_series;
-use crate::error::CommandError;
 use crate::framework::extension::type_name;
 use crate::framework::table::{
     Categories, Command, EveryCore, Flags, Joined, KeySpec, Run, Trait, at, through,
 };
 use crate::framework::{Event, Exec, Removal};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE};
 use databases::{
     check_flush, check_swap, count_here, flush_all_here, flush_db_here, flushed, no_check, ok, pick_random,
     random_here, sum, swap_here,
 };
 pub(crate) use object::encoding_name;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE};
 
 type Outcome = Result<(), CommandError>;
 

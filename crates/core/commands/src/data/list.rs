@@ -14,17 +14,17 @@ mod blocking;
 mod changes;
 mod take;
 
-use crate::error::CommandError;
 use crate::framework::table::{
     Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Trait, at, through,
 };
 use crate::framework::{Event, Exec};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 use datatypes::collection::Large;
 use datatypes::list::{End, List, ListRef};
 use datatypes::listpack::Item;
 use keyspace::{Edit, Stored};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 
 type Outcome = Result<(), CommandError>;
 

@@ -13,13 +13,13 @@
 //!    Valkey.
 //! 4. No key is sent before the target has agreed to change its database. It would put the key into the wrong one.
 
-use crate::error::CommandError;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Trait, at};
 use crate::framework::{Exec, Steps};
-use crate::spec::key_flags::{ACCESS, DELETE, INCOMPLETE, RW};
 use rdb::{Corrupt, Dump, FIRST_VALKEY_VERSION, Limits, kind};
 use resp::write_command;
 use resp::{Args, Reply, format_integer, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INCOMPLETE, RW};
 use std::sync::Arc;
 
 pub use crate::framework::later::Migration;

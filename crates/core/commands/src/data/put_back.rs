@@ -1,4 +1,4 @@
-//! Puts the elements of a pop back, whose reply has never left the node ([`Pops`](crate::state::pops::Pops)).
+//! Puts the elements of a pop back, whose reply has never left the node ([`Pops`](state::clients::pops::Pops)).
 //!
 //! A put-back is a write of its own, as if the client had pushed its elements back. No earlier reply is made false by it.
 //!
@@ -7,13 +7,13 @@
 //! 3. A key that is gone comes back with the expiry that it had at the pop, unless that has passed.
 //! 4. An element goes to its end of a list, but behind the elements of earlier pops that have gone back there since its own pop.
 
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
-use crate::state::ReplyMode;
-use crate::state::pops::{Pop, Source};
 use datatypes::list::{End, List};
 use keyspace::{Key, ValueType};
 use resp::{Args, Reply, format_integer};
+use state::clients::ReplyMode;
+use state::clients::pops::{Pop, Source};
+use state::error::CommandError;
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -102,7 +102,7 @@ fn hash_of(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// Runs a command of [`PutBacks`](crate::state::pops::PutBacks), whose handler is `add`. Without `returned`, it changes no more than its arguments say.
+/// Runs a command of [`PutBacks`](state::clients::pops::PutBacks), whose handler is `add`. Without `returned`, it changes no more than its arguments say.
 pub fn put_back(
     cx: &mut Exec,
     args: Args,

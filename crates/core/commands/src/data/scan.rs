@@ -22,7 +22,6 @@ mod cluster;
 pub(crate) mod collection;
 mod stamp;
 
-use crate::error::CommandError;
 use crate::framework::extension::type_name;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
 use crate::framework::visit::{Onward, ScanStep};
@@ -32,6 +31,7 @@ use keyspace::{Cursor, Entry, View};
 use resp::{Args, Protocol, Reply};
 use slot::{Slot, SlotSet};
 use stamp::Stamp;
+use state::error::CommandError;
 use std::ops::Range;
 
 type Outcome = Result<(), CommandError>;

@@ -9,16 +9,16 @@ mod part;
 pub(super) use define::{confirm, drop_all};
 pub(super) use part::PART;
 
-use crate::error::{CommandError, Denial, Way};
 use crate::framework::Exec;
 use crate::framework::rights::{Call, log_denial};
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait};
-use crate::state::Session;
-use crate::state::acl_log::LONGEST_NAME;
-use crate::state::search::Defined;
 use config::Config;
 use resp::Args;
 use search::Family;
+use state::clients::Session;
+use state::clients::acl_log::LONGEST_NAME;
+use state::error::{CommandError, Denial, Way};
+use state::searches::Defined;
 
 type Outcome<T = ()> = Result<T, CommandError>;
 

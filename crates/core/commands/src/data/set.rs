@@ -17,15 +17,15 @@ mod random;
 mod tests;
 
 use crate::data::scan::collection::{self, Options};
-use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at, through};
 use crate::framework::{Event, Exec};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RO, RW, UPDATE};
 use datatypes::listpack::Item;
 use datatypes::set::{Limits, Set, SetRef};
 use keyspace::{Stored, ValueType};
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, OW, RO, RW, UPDATE};
 
 type Outcome = Result<(), CommandError>;
 

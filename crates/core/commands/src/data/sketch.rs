@@ -15,11 +15,11 @@ mod t_digest;
 mod tests;
 mod top_k;
 
-use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 use sketches::{Bloom, Cuckoo};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 
 type Outcome = Result<(), CommandError>;
 

@@ -25,17 +25,17 @@ mod pattern;
 #[cfg(test)]
 mod tests;
 
-use crate::error::CommandError;
 use crate::framework::rights::Call;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at};
 use crate::framework::{Event, Exec, Removal};
-use crate::spec::key_flags::{ACCESS, OW, RO, UPDATE};
 use datatypes::list::{End, List, ListRef};
 use datatypes::sorted_set::parse_score;
 use keyspace::{ExpiryChange, OwnedValue, ValueRef};
 use pattern::{Lookup, Pattern};
 use resp::{Args, Reply, parse_integer};
 use slot::{Slot, SlotSet};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, OW, RO, UPDATE};
 use std::cmp::Ordering;
 use std::ops::Range;
 

@@ -22,16 +22,16 @@ mod range;
 mod tests;
 
 use crate::data::scan::collection::{self, Options};
-use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, at, through};
 use crate::framework::words::write_double;
 use crate::framework::{Event, Exec, Removal};
-use crate::spec::key_flags::{ACCESS, DELETE, OW, RO, RW, UPDATE};
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{Added, Conditions, Limits, SortedSet, SortedSetRef, format_score, parse_score};
 use keyspace::{ExpiryChange, Key, OwnedValue, Stored};
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, OW, RO, RW, UPDATE};
 use std::borrow::Cow;
 use std::io::Write;
 

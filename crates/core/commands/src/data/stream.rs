@@ -29,14 +29,14 @@ mod release;
 mod tests;
 mod trim;
 
-use crate::error::CommandError;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Run, at};
 use crate::framework::{Event, Exec};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 use datatypes::collection::Large;
 use datatypes::listpack::Item;
 use datatypes::stream::{BoundError, Delivery, Entries, Entry, SetIdError, Stream, StreamId, StreamRef};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 
 type Outcome = Result<(), CommandError>;
 

@@ -16,16 +16,16 @@ mod increx;
 mod options;
 
 use crate::data::expire::{expire_at, is_over};
-use crate::error::CommandError;
 use crate::framework::table::{Categories, Command, Find, Flags, Joined, KeySpec, at, through};
 use crate::framework::{Event, Exec, Removal};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE, VARIABLE_FLAGS};
-use crate::state::Session;
 use datatypes::IncrementError;
 use datatypes::string::LcsError;
 use keyspace::{Entry, ExpiryChange, Form, Key, NewValue, StrRef, ValueRef, ValueType};
 use options::{Expiry, KeyState, Options, Unit};
 use resp::{Args, Reply, format_integer, parse_integer};
+use state::clients::Session;
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, OW, RM, RO, RW, UPDATE, VARIABLE_FLAGS};
 
 type Outcome = Result<(), CommandError>;
 

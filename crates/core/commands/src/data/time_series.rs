@@ -17,10 +17,10 @@ mod tests;
 
 pub(crate) use access::{check_name_may_change, has_rules, rename};
 
-use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Begin, Categories, Command, Find, Flags, KeyFlags, KeySpec, Run, at, through};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
+use state::error::CommandError;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
 
 type Outcome<T = ()> = Result<T, CommandError>;
 

@@ -17,15 +17,15 @@ mod similar;
 mod tests;
 mod write;
 
-use crate::error::{CommandError, VectorError};
 use crate::framework::Exec;
 use crate::framework::patch::Changes;
 use crate::framework::table::{Command, Flags, KeySpec, at};
 use crate::framework::words::{is, write_double};
-use crate::spec::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use datatypes::extension::ExtensionRef;
 use datatypes::sorted_set::parse_score;
 use resp::{Args, Reply, parse_integer};
+use state::error::{CommandError, VectorError};
+use state::flags::key_flags::{ACCESS, DELETE, RO, RW, UPDATE};
 use std::ops::RangeInclusive;
 use vectors::set::{DIMENSIONS_MAX, VectorSet};
 

@@ -8,12 +8,12 @@
 //! A handler is written as if each run were the first. Arguments that mean "now" (XREAD's `$`) are the
 //! exception: before the second run they are replaced by what they meant in the first.
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use datatypes::LongDouble;
 use datatypes::sorted_set::parse_score;
 use keyspace::{Entry, ValueRef, ValueType};
 use resp::parse_integer;
+use state::error::CommandError;
 use std::sync::Arc;
 
 /// How long a command waits, and for what.

@@ -3,7 +3,7 @@
 //! A publisher neither waits nor fails. Messages beyond the room are dropped instead, and their receivers are closed
 //! ([`Notice::Lost`]), so that no client misses a message without knowing it.
 
-use crate::state::subscribers::{Notice, Push, Receivers};
+use state::pushes::subscribers::{Notice, Push, Receivers};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

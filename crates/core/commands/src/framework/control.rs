@@ -6,10 +6,10 @@
 //!     ReplicationExec    REPLICAOF, WAIT        where the links to the primary and to replicas are
 //! ```
 
-use crate::error::CommandError;
 use crate::framework::Now;
-use crate::state::Session;
 use slot::{Slot, SlotSet};
+use state::clients::Session;
+use state::error::CommandError;
 use std::sync::Arc;
 
 /// The context of a cluster command.
@@ -21,7 +21,7 @@ pub struct ClusterExec<'a> {
     /// The configuration in force.
     pub config: &'a Arc<config::Config>,
     /// Facts of the node.
-    pub node: &'a crate::state::facts::NodeFacts,
+    pub node: &'a state::facts::NodeFacts,
     /// The time.
     pub now: Now,
     /// The time for the cluster, which is ahead of `now` once the wall clock has been set back.
@@ -37,7 +37,7 @@ pub struct ClusterExec<'a> {
     /// Whether the reply waits until the changes are saved in nodes.conf.
     pub after_save: bool,
     /// A host name that the reply waits for, and the error that replaces the reply if the name has no address.
-    pub after_lookup: Option<(String, crate::error::CommandError)>,
+    pub after_lookup: Option<(String, state::error::CommandError)>,
     /// What the command asks of the exports of slots.
     pub exports: Vec<ExportOrder>,
     /// What the command asks of the imports of slots. The shell sends the reply when that is done.
@@ -56,7 +56,7 @@ pub enum ExportOrder {
         /// The target's client port: with `tls-replication`, that for TLS.
         port: u16,
         /// The libraries of functions that the target gets, if it is a new shard.
-        libraries: Option<crate::state::functions::Libraries>,
+        libraries: Option<state::scripting::functions::Libraries>,
     },
     /// End the job with this name, or all.
     Cancel(Option<String>),
@@ -136,7 +136,7 @@ pub struct ControlExec<'a> {
     /// The configuration, which the command may change.
     pub config: &'a mut config::Config,
     /// Facts of the node.
-    pub node: &'a Arc<crate::state::facts::NodeFacts>,
+    pub node: &'a Arc<state::facts::NodeFacts>,
     /// The client's session.
     pub session: &'a Session,
     /// The time.
@@ -210,7 +210,7 @@ pub enum ReplicationAction {
 /// The context of a replication command.
 pub struct ReplicationExec<'a> {
     /// The node's current primary and replicas.
-    pub facts: &'a crate::state::facts::ReplicationFacts,
+    pub facts: &'a state::replication::ReplicationFacts,
     /// The routing map of the client's core, in a cluster.
     pub routing: Option<&'a cluster::RoutingMap>,
     /// The client's session.
@@ -220,7 +220,7 @@ pub struct ReplicationExec<'a> {
     /// The time.
     pub now: Now,
     /// The changes that clients have sent to the ports of cores.
-    pub repeats: &'a crate::state::repeats::Repeats,
+    pub repeats: &'a state::clients::repeats::Repeats,
     /// The task for the shell.
     pub action: Option<ReplicationAction>,
 }

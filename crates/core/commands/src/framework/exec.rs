@@ -22,12 +22,12 @@
 use crate::framework::burst::Burst;
 use crate::framework::event::NOT_FOR_CACHES;
 use crate::framework::{Event, Happened, Removal};
-use crate::state::Session;
-use crate::state::event_topics::Heard;
-use crate::state::subscribers::{MONITORED, Published, Push, TRACKED};
-use crate::state::tracking::{Changes, Prefixes};
 use keyspace::{Entry, ExpiredKey, Key, Keyspace, Note, Place, View};
 use resp::{Args, write_command};
+use state::clients::Session;
+use state::pushes::event_topics::Heard;
+use state::pushes::subscribers::{MONITORED, Published, Push, TRACKED};
+use state::pushes::tracking::{Changes, Prefixes};
 use std::sync::Arc;
 
 // These types are also in the root of the crate. Other crates still import them from here.
@@ -74,7 +74,7 @@ pub struct Effects {
     pub(crate) prefixes: Prefixes,
     /// What happened to keys, oldest first, as far as somebody wants to know.
     pub(crate) happened: Vec<Happened>,
-    /// What [`Audience::attention`](crate::state::subscribers::Audience::attention) has told last.
+    /// What [`Audience::attention`](state::pushes::subscribers::Audience::attention) has told last.
     pub(crate) attention: u32,
     /// Keys that have changed, for clients that track by prefixes.
     pub(crate) changed: Changes,
@@ -104,7 +104,7 @@ pub struct Exec<'a> {
     /// How large collections may grow in compact encodings.
     pub limits: &'a crate::framework::TypeLimits,
     /// Facts of the node and of this core: counters, start time, ids.
-    pub facts: &'a mut crate::state::facts::CoreFacts,
+    pub facts: &'a mut state::facts::CoreFacts,
     /// The changes of this command.
     pub effects: &'a mut Effects,
     /// The time.
@@ -234,7 +234,7 @@ impl Effects {
     }
 
     /// Sets for whom events are kept: `notify` is the value of `notify-keyspace-events`, and `attention` that of
-    /// [`Audience::attention`](crate::state::subscribers::Audience::attention).
+    /// [`Audience::attention`](state::pushes::subscribers::Audience::attention).
     pub fn attend(&mut self, notify: u32, attention: u32, keyspace: &mut Keyspace) {
         self.attention = attention;
         self.heard = Heard::new(notify, attention);

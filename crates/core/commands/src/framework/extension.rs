@@ -1,8 +1,8 @@
 //! What the commands of further types share: the names of types, and the check before a large allocation.
 
-use crate::error::CommandError;
 use crate::framework::Exec;
 use keyspace::{Entry, ValueRef, ValueType};
+use state::error::CommandError;
 
 /// The system is asked before so many bytes are taken at once.
 const ASKED_FROM: usize = 16 << 20;

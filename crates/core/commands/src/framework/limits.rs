@@ -2,11 +2,11 @@
 //!
 //! `TypeLimits` is made once for each version of the configuration, because every change of a collection reads it.
 
-use crate::error::CommandError;
-use crate::state::facts::CoreFacts;
 use config::Config;
 use datatypes::{hash, list, set, sorted_set, stream};
 use resp::Reply;
+use state::error::CommandError;
+use state::facts::CoreFacts;
 
 /// The limits of all types.
 #[derive(Clone, Copy, Debug)]

@@ -12,10 +12,10 @@
 //! 1. `rows` has each command followed by its subcommands. Counters of commands are kept by the index of a row.
 //! 2. No two names in the table are equal, whatever the case of their letters.
 
-use crate::error::CommandError;
 use crate::framework::table::{Command, takes};
-use crate::state::session::NO_COMMAND;
 use resp::Args;
+use state::clients::session::NO_COMMAND;
+use state::error::CommandError;
 
 /// The index of a row, which is below [`Table::len`], and the row.
 pub type Row = (u16, &'static Command);

@@ -10,14 +10,14 @@
 use crate::framework::event::{NOT_FOR_CACHES, QUIET};
 use crate::framework::table::Trait;
 use crate::framework::{Command, Effects, Event, Exec, Happened};
-use crate::state::event_topics::Heard;
-use crate::state::facts::NodeFacts;
-use crate::state::subscribers::Push;
-use crate::state::tracking::Changed;
 use config::events::{EVICTED, EXPIRED, KEY_MISS};
 use keyspace::Keyspace;
 use resp::{Args, format_integer};
 use smallvec::SmallVec;
+use state::facts::NodeFacts;
+use state::pushes::event_topics::Heard;
+use state::pushes::subscribers::Push;
+use state::pushes::tracking::Changed;
 use std::sync::Arc;
 
 impl Effects {

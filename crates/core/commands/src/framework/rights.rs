@@ -4,16 +4,16 @@
 //!    arguments do not tell where keys are, the handler refuses them. SORT asks for its patterns itself.
 //! 2. Admission calls [`permit`], and ACL DRYRUN calls [`check`], so both decide alike.
 
-use crate::error::{CommandError, Denial, Way};
 use crate::framework::table::{Categories, Command, Flags, KeyFlags, KeySpec, Trait};
 use crate::framework::{Now, Row};
-use crate::spec::key_flags::{ACCESS, DELETE, INSERT, NOT_KEY, OW, RM, RO, RW, UPDATE, VARIABLE_FLAGS};
-use crate::state::Session;
-use crate::state::acl_log::{Attempt, LONGEST_NAME};
-use crate::state::facts::NodeFacts;
 use acl::{Access, Databases, Reason, User, UserId};
 use config::Config;
 use resp::Args;
+use state::clients::Session;
+use state::clients::acl_log::{Attempt, LONGEST_NAME};
+use state::error::{CommandError, Denial, Way};
+use state::facts::NodeFacts;
+use state::flags::key_flags::{ACCESS, DELETE, INSERT, NOT_KEY, OW, RM, RO, RW, UPDATE, VARIABLE_FLAGS};
 
 /// A command as the rules of a user see it.
 #[derive(Clone, Copy)]

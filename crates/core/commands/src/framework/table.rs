@@ -15,16 +15,16 @@
 //! 2. Keys are found by the plain range if there is one ([`Command::key_range`]): a few additions. Only
 //!    commands with `movablekeys` need their specifications read, or have a function that finds their keys.
 
-pub use crate::spec::flags::{Categories, Flags, KeyFlags, Trait};
 pub use crate::spec::keys::{Begin, Find, KeyRange, KeySpec, KeysNotFound, at, through};
+pub use state::flags::{Categories, Flags, KeyFlags, Trait};
 
-use crate::error::CommandError;
 use crate::framework::further::Further;
 use crate::framework::patch::Changes;
 use crate::framework::{ClusterExec, ControlExec, Exec, Gathered, ReplicationExec, Visit};
-use crate::spec::flags::Traits;
 use crate::spec::keys::plain_range;
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::flags::Traits;
 
 /// A handler that runs on one core, to completion.
 pub type Handler = fn(&mut Exec<'_>, Args<'_>, &mut Reply) -> Result<(), CommandError>;
@@ -38,7 +38,7 @@ pub type KeyFinder = fn(Args<'_>, &mut dyn FnMut(usize));
 pub type Reach = fn(&Exec<'_>, Args<'_>, &mut slot::SlotSet);
 
 /// Makes the query of a command that asks an index on every core. Returns `None` if this call asks none.
-pub type Asks = fn(&Exec<'_>, Args<'_>) -> Result<Option<crate::state::search::Query>, CommandError>;
+pub type Asks = fn(&Exec<'_>, Args<'_>) -> Result<Option<state::searches::Query>, CommandError>;
 
 /// Where a command runs, and what runs there.
 #[derive(Clone, Copy)]

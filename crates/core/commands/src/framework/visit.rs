@@ -2,11 +2,11 @@
 //! works with, and what the visits add up to.
 
 use crate::framework::{Effects, Now};
-use crate::state::Session;
-use crate::state::subscribers::Seat;
 use keyspace::View;
 use resp::Reply;
 use slot::Slot;
+use state::clients::Session;
+use state::pushes::subscribers::Seat;
 use std::sync::Arc;
 
 /// One client, as CLIENT LIST and CLIENT KILL see it.
@@ -70,7 +70,7 @@ pub struct Visit<'a> {
     /// The clients of this core.
     pub clients: &'a mut dyn Clients,
     /// The facts and counters of this core.
-    pub facts: &'a mut crate::state::facts::CoreFacts,
+    pub facts: &'a mut state::facts::CoreFacts,
     /// The configuration in force.
     pub config: &'a Arc<config::Config>,
     /// How large collections may grow in compact encodings.
@@ -193,7 +193,7 @@ pub struct SlotFigures {
     /// The number of keys.
     pub keys: u64,
     /// What the commands have used.
-    pub used: crate::statistics::SlotUse,
+    pub used: state::statistics::SlotUse,
 }
 
 /// Where a tour goes after a visit. One that locks the cores has to visit all of them.
@@ -220,11 +220,11 @@ pub struct Gathered {
     /// Lines with a number by which they are sorted (CLIENT LIST: the id).
     pub numbered: Vec<(u64, Vec<u8>)>,
     /// The counters of all cores, added (INFO).
-    pub totals: crate::statistics::Totals,
+    pub totals: state::statistics::Totals,
     /// The keys that the visits have seen, by database. `totals` has the figures that follow from these.
-    pub seen_keys: Vec<crate::statistics::DatabaseRow>,
+    pub seen_keys: Vec<state::statistics::DatabaseRow>,
     /// The times of all cores' commands (LATENCY HISTOGRAM, INFO latencystats).
-    pub latencies: crate::statistics::Latencies,
+    pub latencies: state::statistics::Latencies,
     /// How many values there are of each size (INFO keysizes).
     pub sizes: keyspace::Sizes,
     /// Keys with their figures.
@@ -234,7 +234,7 @@ pub struct Gathered {
     /// Where a client is that the command has named.
     pub seat: Option<Seat>,
     /// A query with what the cores have told, or why a command on indexes fails.
-    pub query: Option<Result<crate::state::search::Query, crate::error::CommandError>>,
+    pub query: Option<Result<state::searches::Query, state::error::CommandError>>,
     /// The progress of SCAN.
     pub scan: Option<ScanStep>,
     /// The client ids of the links that the replication hub has to close before the reply is made (CLIENT KILL).

@@ -1,7 +1,7 @@
 //! Key specifications: which arguments of a command are keys, as COMMAND INFO describes it.
 
-use super::flags::KeyFlags;
 use resp::Args;
+use state::flags::KeyFlags;
 
 /// Where a command's keys begin and how they go on (COMMAND INFO, key specifications).
 #[derive(Clone, Copy, Debug)]

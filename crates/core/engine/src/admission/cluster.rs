@@ -6,9 +6,11 @@ use super::{Caller, PlainGate, Request, Shut};
 use crate::Engine;
 use cluster::{ClusterState, RoutingMap, RoutingNode};
 use commands::table::{Flags, Trait};
-use commands::{Command, CommandError, Run, Session};
+use commands::{Command, Run};
 use resp::Args;
 use slot::Slot;
+use state::clients::Session;
+use state::error::CommandError;
 
 impl Engine {
     /// Whether the cluster, if there is one, serves a command to every client without a closer look. `slot` is that of its
@@ -99,7 +101,7 @@ impl Engine {
     }
 
     /// Returns the address to which a client is redirected for a slot of another node. A client that knows the ports of
-    /// cores is sent to the port of a core (rule 5 of `commands::core_ports`).
+    /// cores is sent to the port of a core (rule 5 of `state::clients::core_ports`).
     #[cold]
     fn address<'a>(&self, node: &'a RoutingNode, slot: Slot, session: &Session) -> (&'a str, u16) {
         let client = session.kind();

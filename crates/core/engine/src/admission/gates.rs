@@ -3,14 +3,17 @@
 use super::{Caller, HeldWrites, KeysAre, Request, Shut};
 use crate::Engine;
 use crate::shown::has_data;
-use commands::budget::Overdrawn;
-use commands::facts::{DiskFault, FailoverState};
-use commands::statistics::WaitReason;
 use commands::table::{Flags, Trait};
-use commands::{Command, CommandError, Run, Session};
+use commands::{Command, Run};
 use replication::sync::Stage;
 use resp::{Args, Protocol};
 use slot::SlotSet;
+use state::clients::Session;
+use state::error::CommandError;
+use state::facts::DiskFault;
+use state::flow::budget::Overdrawn;
+use state::replication::FailoverState;
+use state::statistics::WaitReason;
 
 /// A gate, named for what it looks at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,9 +8,9 @@
 
 use super::{Caller, Request};
 use crate::Engine;
-use commands::Session;
 use commands::dump::pieces::DRAFT;
 use commands::table::Trait;
+use state::clients::Session;
 
 /// With fewer free bytes, the writes of one turn could fill the node, so each is looked at.
 const NEARLY_FULL: i64 = 16 << 20;

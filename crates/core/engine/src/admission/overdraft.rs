@@ -1,4 +1,4 @@
-//! Which commands wait before they begin, while replies have overdrawn the buffer budget (`commands::budget`).
+//! Which commands wait before they begin, while replies have overdrawn the buffer budget (`state::flow::budget`).
 //!
 //! 1. Only a command whose reply cannot wait for room is concerned: a script, a write, or a read in a transaction that writes. So is the
 //!    read of a string, while replies keep many replaced strings alive.
@@ -8,9 +8,10 @@
 use super::{Caller, KeysAre, Request};
 use crate::Engine;
 use crate::long_replies::is_long_part;
-use commands::budget::Overdrawn;
-use commands::{Command, Run, RunsAt, Session};
+use commands::{Command, Run};
 use resp::{Args, Mark, Reply};
+use state::clients::{RunsAt, Session};
+use state::flow::budget::Overdrawn;
 
 /// Returns the mark of a kind whose reply was far longer than its keys, as that of SORT with GET can be.
 fn beyond_keys(kind: u64) -> u64 {

@@ -5,9 +5,12 @@ use super::{Caller, Request};
 use crate::Engine;
 use crate::script::is_callable;
 use commands::table::{Flags, ScriptCall};
-use commands::{Command, CommandError, Run, Session, script_name};
+use commands::{Command, Run};
 use resp::Args;
 use slot::Slot;
+use state::clients::Session;
+use state::error::CommandError;
+use state::scripting::script_name;
 
 /// What a script that runs may do.
 #[derive(Clone, Copy, Debug, Default)]

@@ -17,11 +17,12 @@
 
 use super::{BusLoad, Caller, Gates, IndexGate, Loading, PlainGate, Request, Shut, SyncGate};
 use crate::Engine;
-use commands::budget::Overdrawn;
-use commands::statistics::WaitReason;
 use commands::table::{Categories, Flags, Trait};
-use commands::{Command, Run, Session};
+use commands::{Command, Run};
 use resp::Args;
+use state::clients::Session;
+use state::flow::budget::Overdrawn;
+use state::statistics::WaitReason;
 
 /// The reasons for which the node holds all changes back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

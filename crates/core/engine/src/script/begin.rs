@@ -6,9 +6,12 @@ use crate::confined::is_confined;
 use crate::{Engine, How};
 use commands::scripting::count_keys;
 use commands::table::{Flags, ScriptCall};
-use commands::{Command, CommandError, Run, Session, script_name};
+use commands::{Command, Run};
 use resp::{Args, Reply};
 use script::{Scripting, Sha};
+use state::clients::Session;
+use state::error::CommandError;
+use state::scripting::script_name;
 
 /// What a call has begun.
 pub(super) enum Begun {

@@ -3,13 +3,14 @@
 use super::{BusyKey, Mode, Running, Scope, Why};
 use crate::admission::{Caller, KeysAre, Request, Shut};
 use crate::{Engine, How, Input};
-use commands::error::Way;
 use commands::patch::Call;
 use commands::rights::{log_denial, permit};
 use commands::table::{Categories, Flags, Trait};
-use commands::{Command, Now, Run, Session, Table};
+use commands::{Command, Now, Run, Table};
 use config::Config;
 use resp::{Args, OwnedBatch, Protocol};
+use state::clients::Session;
+use state::error::Way;
 
 /// Why a command of a script does not run.
 pub(super) enum Stop {

@@ -12,9 +12,10 @@
 use super::call::needs_only_its_keys;
 use super::{Mode, Running};
 use crate::{Engine, How, Snapshots};
-use commands::{Command, Session};
+use commands::Command;
 use keyspace::Key;
 use resp::Args;
+use state::clients::Session;
 
 /// The record of rule 2 ends with so many keys.
 const MOST_KEYS: usize = 32;

@@ -4,8 +4,8 @@
 //! ([`Leftovers`]), or it is dropped. So a second run finds what the first one has found.
 
 use crate::Engine;
-use commands::Leftovers;
 use script::{JsonSettings, LogLevel, Scripting};
+use state::scripting::Leftovers;
 
 /// A step ends when the script has written so many lines for the log file, and they are held back no longer.
 pub(crate) const MOST_LINES: usize = 100;

@@ -3,9 +3,10 @@
 use super::call::{Stop, permission};
 use super::{MOST_LINES, Mode, ScriptStop, Why};
 use crate::Engine;
-use commands::{Gathered, Now, Session};
+use commands::{Gathered, Now};
 use resp::{Args, OwnedBatch, Protocol, Reply};
 use script::{Answer, Scripting, Wish};
+use state::clients::Session;
 
 /// The work of one step. A command counts as 1, and takes about a microsecond.
 pub(super) const STEP_WORK: u64 = 2_000;

@@ -9,10 +9,11 @@ use super::{Running, Undo, Why, name_of};
 use crate::Engine;
 use canary::{Bug, is_planted};
 use commands::patch::Call;
-use commands::{Command, Run, Session, Told};
+use commands::{Command, Run, Told};
 use keyspace::ExpiredKey;
 use resp::{Args, Protocol, Reply};
 use script::Scripting;
+use state::clients::Session;
 
 /// What a rollback needs beside the undo record of a script.
 #[derive(Default)]

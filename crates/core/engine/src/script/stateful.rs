@@ -9,9 +9,9 @@
 use super::lua::server_of;
 use crate::Engine;
 use crate::functions::{follow_libraries, retain_libraries};
-use commands::CommandError;
 use config::Announcement;
 use script::Scripting;
+use state::error::CommandError;
 
 /// The core of rule 2.
 pub(crate) const KEEPER: u8 = 0;

@@ -3,8 +3,8 @@
 //! Only a script that has begun is named. So a name is a SHA-1 or that of a loaded function, and never just what a client has sent.
 
 use crate::Engine;
-use commands::statistics::{StopCause, StopKind};
 use script::{Scripting, Sha};
+use state::statistics::{StopCause, StopKind};
 
 /// The first script that has run with borrowed keys. A confined one needs none of them, and gives way to any other.
 #[derive(Default)]

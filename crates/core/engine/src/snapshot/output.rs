@@ -9,10 +9,10 @@ use super::writer::{EntryWriter, SnapshotFormat};
 use super::{HUGE, PART, SnapshotPart, SnapshotState, Snapshots, WALKED};
 use crate::{Hold, Reading};
 use commands::dump::value::{to_write, usage};
-use commands::facts::Scale;
 use config::Config;
 use keyspace::{AccessClock, Entry, Keyspace, OwnedValue, Pinned, RemovedKey, ValueRef};
 use rdb::file::Usage;
+use state::facts::Scale;
 use std::collections::VecDeque;
 use std::sync::Arc;
 

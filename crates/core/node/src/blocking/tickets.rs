@@ -34,10 +34,10 @@ use crate::message::waiters::{Ticket, WaitId, WaitedKey, Waiters};
 use crate::message::{Claim, ClaimOutcome, Claimed, Message};
 use crate::outbox::Outbox;
 use crate::pushes::Pushes;
-use commands::CommandError;
 use engine::Engine;
 use resp::OwnedBatch;
 use slot::{Homes, Slot};
+use state::error::CommandError;
 use std::collections::HashSet;
 
 /// The parts of a core with which clients join the queues of keys, and leave them.

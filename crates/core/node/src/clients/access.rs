@@ -13,11 +13,13 @@ use crate::ids::ConnId;
 use crate::outbox::Outbox;
 use crate::table;
 use cluster::LogLevel;
-use commands::acl_log::{Attempt, Refused};
-use commands::error::Way;
-use commands::{Run, Session};
+use commands::Run;
+use commands::revocation;
 use config::Config;
 use engine::Engine;
+use state::clients::Session;
+use state::clients::acl_log::{Attempt, Refused};
+use state::error::Way;
 
 /// Milliseconds that every client has to log in, however many others have not.
 const GRACE_MS: u64 = 1_000;
@@ -37,7 +39,9 @@ pub(crate) fn log_in_by_certificate(session: &mut Session, name: &[u8], engine: 
 /// Rule 1: returns the clients that have lost their rights by a change of the users.
 pub(crate) fn without_rights(connections: &Connections, config: &Config) -> Vec<ConnId> {
     select(connections, |it| {
-        !it.stage.is_gone() && !waits_for_configuration(it) && it.session.has_lost_rights(config)
+        !it.stage.is_gone()
+            && !waits_for_configuration(it)
+            && revocation::has_lost_rights(&it.session, config)
     })
 }
 
@@ -51,7 +55,7 @@ pub(crate) fn of_default_user(connections: &Connections) -> Vec<ConnId> {
 pub(crate) fn has_lost_rights(session: &mut Session, config: &Config) -> bool {
     session.rights_version < config.users().version() && {
         session.rights_version = config.users().version();
-        session.has_lost_rights(config)
+        revocation::has_lost_rights(session, config)
     }
 }
 

@@ -11,10 +11,11 @@
 
 use crate::ids::ConnId;
 use cluster::{ClientKind, Lines};
-use commands::facts::BusFacts;
+use commands::Row;
 use commands::table::Trait;
-use commands::{Row, Session};
 use resp::{Protocol, Reply};
+use state::clients::Session;
+use state::facts::BusFacts;
 use std::collections::BTreeMap;
 
 /// All that a reply depends on, besides the state of the cluster.

@@ -12,10 +12,11 @@ use crate::message::batch::Batch;
 use crate::outbox::Outbox;
 use crate::output::Answer;
 use crate::{Errand, Output};
-use commands::{Gathered, Session};
+use commands::Gathered;
 use engine::{Engine, How};
 use relay::BuildIdHasher;
 use resp::OwnedBatch;
+use state::clients::Session;
 use std::collections::HashMap;
 
 /// A question of the admin port.

@@ -4,9 +4,9 @@ use crate::connection::{Connection, Connections, Whereabouts};
 use crate::ids::ConnId;
 use commands::Now;
 use commands::exec::{ClientRow, ClientTraffic, Clients};
-use commands::subscribers::Seat;
 use engine::Pause;
 use relay::BuildIdHasher;
+use state::pushes::subscribers::Seat;
 use std::cell::Cell;
 use std::collections::HashMap;
 

@@ -16,8 +16,8 @@ use crate::message::batch::Batch;
 use crate::message::errand::Errand;
 use crate::outbox::Outbox;
 use cluster::LogLevel;
-use commands::Session;
 use engine::Engine;
+use state::clients::Session;
 
 /// A client that will read closes within so many microseconds of its last command, as `nc` does.
 const CLOSES_WITHIN_US: u64 = 20_000;

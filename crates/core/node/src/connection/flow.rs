@@ -1,8 +1,8 @@
 //! What flow control keeps in a connection. The folder `flow` applies the rules to all connections of a core.
 
 use crate::connection::pace::Pace;
-use commands::budget::{Holding, SMALL, Ticket};
 use resp::{OwnedBatch, Reply};
+use state::flow::budget::{Holding, SMALL, Ticket};
 
 /// Buffers with more spare bytes have pages of their own, which take no memory until they are used.
 const MOST_SPARE: usize = 16 << 20;

@@ -1,8 +1,8 @@
 //! The pops of a connection whose replies have not left. `clients/unsent_pops.rs` decides whether they go back.
 
-use commands::Session;
-use commands::pops::Pops;
 use engine::Engine;
+use state::clients::Session;
+use state::clients::pops::Pops;
 
 /// The pops whose replies the shell holds.
 #[derive(Debug, Default)]

@@ -29,12 +29,13 @@ use crate::ids::ConnId;
 use crate::message::batch::Batch;
 use crate::message::presence::{Delay, Presence};
 use crate::message::waiters::WaitedKey;
-use commands::budget::Buffers;
+use commands::Now;
 use commands::exec::ClientTraffic;
-use commands::{Now, Session};
 use replication::sync::Shown;
 use resp::{OwnedBatch, Partial, Reply};
 use slot::Slot;
+use state::clients::Session;
+use state::flow::budget::Buffers;
 use std::ops::Range;
 
 /// Input that is moved to the front of its buffer at once, bytes.

@@ -1,7 +1,7 @@
 //! The pushes that wait in a connection behind its replies. `pushes` delivers them.
 
-use commands::budget::{Budget, Claim, SMALL, Use};
-use commands::subscribers::Push;
+use state::flow::budget::{Budget, Claim, SMALL, Use};
+use state::pushes::subscribers::Push;
 use std::collections::VecDeque;
 use std::sync::Arc;
 

@@ -13,9 +13,8 @@ use crate::memory::{compress_some, defragment};
 use crate::replication::hand_over::is_shown_blocked;
 use crate::replication::lost_slots;
 use crate::waits::{Event, Queue};
-use commands::LatencyEvent;
-use commands::statistics::WaitReason;
 use keyspace::ExpiryPlace;
+use state::statistics::{LatencyEvent, WaitReason};
 
 /// Entries that one tick of the expiry cycle looks at, at most: about two milliseconds.
 const EXPIRE_STEPS: usize = 50_000;

@@ -12,10 +12,10 @@ use crate::message::waiters::{WaitId, WaitedKey};
 use crate::message::{Claim, ClaimOutcome, Claimed, Message};
 use crate::replication::hand_over::end_of_wait;
 use crate::waits::Wait;
-use commands::CommandError;
 use commands::blocking::has_read_all;
 use commands::table::Flags;
 use slot::Slot;
+use state::error::CommandError;
 
 /// How a wait ends without a key.
 enum Ending {

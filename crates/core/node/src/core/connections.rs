@@ -9,9 +9,10 @@ use crate::connection::flow::ReplyMemory;
 use crate::connection::stage::Stage;
 use crate::ids::ConnId;
 use crate::output::{Output, Replies};
-use commands::subscribers::Seat;
-use commands::{CommandError, Session};
 use resp::Segments;
+use state::clients::Session;
+use state::error::CommandError;
+use state::pushes::subscribers::Seat;
 use std::sync::Arc;
 
 impl Core {

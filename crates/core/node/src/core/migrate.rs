@@ -8,11 +8,11 @@ use crate::message::Message;
 use crate::message::batch::{Batch, Work};
 use crate::message::migrate::{Moving, Shipped};
 use crate::waits::{Event, Queue, Wait};
-use commands::Session;
 use commands::migrate::Migration;
-use commands::statistics::WaitReason;
 use engine::How;
 use resp::{Args, Reply};
+use state::clients::Session;
+use state::statistics::WaitReason;
 
 impl Core {
     /// Begins the MIGRATE that is a batch's next command.

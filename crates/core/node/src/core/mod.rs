@@ -81,11 +81,12 @@ use crate::waits::reports::Reports;
 use crate::waits::{Event, Parked, Queue};
 use ::replication::log::Sealed;
 use commands::Now;
-use commands::facts::{CoreFacts, NodeFacts, PersistenceFacts, PrimaryFacts, ReplicationFacts};
-use commands::statistics::Totals;
 use config::Config;
 use engine::Engine;
 use keyspace::Keyspace;
+use state::facts::{CoreFacts, NodeFacts, PersistenceFacts};
+use state::replication::{PrimaryFacts, ReplicationFacts};
+use state::statistics::Totals;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
@@ -179,7 +180,7 @@ impl Core {
         let persistence =
             PersistenceFacts { save_failed: setup.node.start.starts_unable_to_save, ..Default::default() };
         let facts = CoreFacts {
-            indexes: commands::indexing::Indexes::new(Arc::clone(&setup.node.index_status), setup.node.scale),
+            indexes: state::searches::Indexes::new(Arc::clone(&setup.node.index_status), setup.node.scale),
             node: setup.node,
             active_expire: true,
             totals: Totals { by_command: vec![Default::default(); table().len()], ..Totals::default() },
@@ -285,7 +286,7 @@ impl Core {
     }
 
     /// Returns what this core knows of the node and of itself.
-    pub fn facts(&self) -> &commands::facts::CoreFacts {
+    pub fn facts(&self) -> &state::facts::CoreFacts {
         self.engine.facts()
     }
 

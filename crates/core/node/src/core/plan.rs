@@ -11,12 +11,15 @@ use crate::large_values::busy::Busy;
 use crate::waits::locks::Locks;
 use crate::waits::{Queue, Wait};
 use canary::{Bug, is_planted};
-use commands::statistics::WaitReason;
+use commands::Queued;
 use commands::table::Trait;
-use commands::{Command, CommandError, Row, Run, RunsAt, Session};
+use commands::{Command, Row, Run};
 use engine::{Caller, Engine, KeysAre, Request, Shut};
 use resp::Args;
 use slot::Slot;
+use state::clients::{RunsAt, Session};
+use state::error::CommandError;
+use state::statistics::WaitReason;
 
 /// The decision about a command.
 #[derive(Debug)]

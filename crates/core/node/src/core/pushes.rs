@@ -12,10 +12,10 @@ use crate::pushes::deliver::{self, Delivery, copy_unsent};
 use crate::pushes::hearing::Waiter;
 use crate::waits::{Event, Wait};
 use cluster::SlotNotice;
-use commands::statistics::WaitReason;
-use commands::subscribers::{Push, Receivers};
 use cross_core::order::Place;
 use resp::OwnedBatch;
+use state::pushes::subscribers::{Push, Receivers};
+use state::statistics::WaitReason;
 use std::sync::Arc;
 
 impl Core {

@@ -7,11 +7,12 @@ use crate::message::errand::Errand;
 use crate::pushes::publishers::publishes_events;
 use crate::replication::{log_backlog, roles, short_errand};
 use crate::waits::{Event, Queue};
-use commands::facts::ReplicationFacts;
-use commands::statistics::WaitReason;
-use commands::{CommandError, Now};
+use commands::Now;
 use engine::BusLoad;
 use replication::Allowance;
+use state::error::CommandError;
+use state::replication::ReplicationFacts;
+use state::statistics::WaitReason;
 use std::sync::Arc;
 
 impl Core {

@@ -11,10 +11,13 @@ use crate::core::plan::{Detour, Plan, Planner};
 use crate::large_values::prepare::Locked;
 use crate::message::batch::{Batch, Work};
 use crate::table;
-use commands::{Command, CommandError, Later, Run, Session, Transaction};
+use commands::Queued;
+use commands::{Command, Later, Run};
 use engine::{Found, How, Input, KeysAre, Outcome, Request, after_command, begin_command};
 use resp::{Args, Reply};
 use slot::Slot;
+use state::clients::{Session, Transaction};
+use state::error::CommandError;
 
 /// Bytes of a transaction beyond which nothing more is queued, whatever `client-query-buffer-limit` says.
 const MOST_QUEUED: usize = 512 << 20;

@@ -30,10 +30,12 @@ use crate::output::{Answer, Output};
 use crate::replication::log_backlog;
 use crate::table;
 use crate::waits::Wait;
+use commands::Run;
 use commands::table::Trait;
-use commands::{CommandError, Run, RunsAt, Session};
 use engine::Found;
 use resp::{Args, OwnedBatch, Reply};
+use state::clients::{RunsAt, Session};
+use state::error::CommandError;
 
 impl Core {
     /// Makes a batch of the rest of a connection's commands. It may go once the connection is back in its place.

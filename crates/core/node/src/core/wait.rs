@@ -12,7 +12,7 @@ use crate::pushes::hearing;
 use crate::waits::locks::Waiter;
 use crate::waits::{Event, Queue, Wait};
 use commands::Now;
-use commands::statistics::WaitReason;
+use state::statistics::WaitReason;
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 

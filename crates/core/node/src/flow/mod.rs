@@ -1,4 +1,4 @@
-//! Flow control: slows clients down to what they read, and to the node's buffer budget (`commands::budget`).
+//! Flow control: slows clients down to what they read, and to the node's buffer budget (`state::flow::budget`).
 //!
 //! ```text
 //!     connection/pace.rs   one connection: whether its commands run, and whether it is read
@@ -20,9 +20,9 @@ use crate::ids::ConnId;
 use crate::message::batch::Batch;
 use crate::message::presence::Delay;
 use crate::output::Output;
-use commands::budget::{Buffers, Holding, LITTLE, Overdrawn, SMALL};
 use engine::Engine;
 use resp::{Mark, OwnedBatch, Reply};
+use state::flow::budget::{Buffers, Holding, LITTLE, Overdrawn, SMALL};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 

@@ -5,9 +5,9 @@
 //! are marked.
 
 use commands::Command;
-use commands::facts::{MarkedSlots, Marks};
 use engine::{Engine, Snapshots};
 use resp::Args;
+use state::facts::{MarkedSlots, Marks};
 
 /// The marks of one core.
 #[derive(Default)]

@@ -29,14 +29,15 @@ use crate::message::migrate::{Held, Moving, Shipment, Shipped, Stage};
 use crate::searches::Searches;
 use crate::waits::Wait;
 use crate::waits::locks::Locks;
+use commands::Table;
 use commands::later::{Dumping, STEPS_FROM};
 use commands::migrate::{Migration, Parcel};
-use commands::statistics::WaitReason;
-use commands::{CommandError, Table};
 use engine::{Engine, Hold};
 use keyspace::{Key, Pin, Pinned};
 use resp::{Args, OwnedBatch};
 use slot::{Homes, Slot, SlotSet};
+use state::error::CommandError;
+use state::statistics::WaitReason;
 use std::sync::Arc;
 
 /// Bytes of values that are on their way at once, unless a single MIGRATE has more.

@@ -1,9 +1,11 @@
 //! The keys that a command or a transaction needs, and whether it may change them. Loans and `prepare.rs` use this one description.
 
+use commands::Command;
+use commands::Queued;
 use commands::table::Trait;
-use commands::{Command, Session};
 use resp::Args;
 use slot::Slot;
+use state::clients::Session;
 
 /// A key that a command needs. `K` is its name, borrowed or owned.
 #[derive(Clone, Copy, Debug)]

@@ -13,10 +13,11 @@
 use super::needs::{self, Need};
 use crate::large_values::busy::Busy;
 use crate::waits::locks::Locks;
-use commands::{Command, Session};
+use commands::Command;
 use engine::{Engine, Reading, Snapshots};
 use keyspace::Key;
 use resp::Args;
+use state::clients::Session;
 
 /// What is locked for the commands whose keys are prepared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -34,14 +34,16 @@ use crate::order::share::{ChangedKey, Loan, Task};
 use crate::replication::log_backlog;
 use crate::table;
 use crate::waits::{Event, Queue, Wait};
-use commands::budget::Overdrawn;
+use commands::Queued;
 use commands::table::Trait;
-use commands::{Command, Run, Session};
+use commands::{Command, Run};
 use engine::Found;
 use engine::How;
 use keyspace::LentSlot;
 use resp::Args;
 use slot::{Slot, SlotSet};
+use state::clients::Session;
+use state::flow::budget::Overdrawn;
 use std::sync::Arc;
 
 /// Commands that one loan covers.

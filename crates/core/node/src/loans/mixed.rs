@@ -10,10 +10,11 @@
 
 use crate::clients::scratch::Scratch;
 use crate::message::batch::Mixed;
+use commands::Run;
 use commands::table::Trait;
-use commands::{Run, Session};
 use engine::Engine;
 use slot::Homes;
+use state::clients::Session;
 
 impl Mixed {
     /// Looks at a client's commands from the `from`-th on, which become a batch on the core `here`.

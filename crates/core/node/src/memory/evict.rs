@@ -31,9 +31,9 @@
 use crate::memory::reach::{OutOfReach, Writes};
 use crate::memory::waste::PROCESS_BYTES;
 use crate::waits::locks::Locks;
-use commands::indexing;
 use engine::Engine;
 use keyspace::{Demand, Victims, Worth};
+use state::searches;
 
 /// How many records are looked at in a microsecond, about.
 const STEPS_IN_A_US: u64 = 20;
@@ -192,7 +192,7 @@ fn unused(before: i64, resident: i64, limit: i64) -> i64 {
 fn headroom(engine: &Engine, excess: i64, limit: i64) -> i64 {
     let status = &engine.facts().node.index_status;
     let wanted = match engine.settings().victims {
-        Some(Victims { only_volatile: true, .. }) => indexing::Room::headroom(status, limit),
+        Some(Victims { only_volatile: true, .. }) => searches::Room::headroom(status, limit),
         _ => 0,
     };
     if wanted == 0 || excess + wanted <= 0 {

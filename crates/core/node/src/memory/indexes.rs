@@ -5,8 +5,8 @@
 //! connection's core.
 
 use crate::memory::Memory;
-use commands::indexing::{Room, Usage};
 use engine::{Engine, IndexGate, SyncGate};
+use state::searches::{Room, Usage};
 
 /// The leeway is one of so many parts of `maxmemory`, and so many bytes at least.
 const LEEWAY: i64 = 32;

@@ -9,10 +9,11 @@ use crate::outbox::Outbox;
 use crate::pushes::Pushes;
 use crate::waits::locks::Locks;
 use cluster::LogLevel;
-use commands::budget::{Limits, WhenFull};
-use commands::{LatencyEvent, Session};
 use engine::Engine;
 use slot::Homes;
+use state::clients::Session;
+use state::flow::budget::{Limits, WhenFull};
+use state::statistics::LatencyEvent;
 
 /// Bytes that the system must have left for commands that need memory: more than a core uses from tick to tick.
 const SYSTEM_RESERVE: usize = 64 << 20;

@@ -5,13 +5,14 @@ use crate::message::lane::Lane;
 use crate::message::migrate::Moving;
 use crate::message::presence::{Delay, Presence};
 use crate::message::waiters::WaitedKey;
-use commands::budget::{self, Budget, Holding, NoRoom, SMALL};
 use commands::later::{Dumping, Restored, Restoring};
-use commands::statistics::{WaitReason, WaitTimes};
-use commands::{Gathered, Now, Session, Steps};
+use commands::{Gathered, Now, Steps};
 use engine::{Found, Reading};
 use resp::{OwnedBatch, Reply};
 use slot::{Slot, SlotSet};
+use state::clients::Session;
+use state::flow::budget::{self, Budget, Holding, NoRoom, SMALL};
+use state::statistics::{WaitReason, WaitTimes};
 use std::sync::Arc;
 
 /// Commands of one connection on their way (rule R8): a connection has at most one.

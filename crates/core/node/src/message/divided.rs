@@ -1,16 +1,17 @@
 //! The commands that an entry of the order has for one core, and their replies. `order/divide.rs` makes them.
 
 use cluster::Family;
-use commands::budget::Holding;
-use commands::pops::Pops;
-use commands::tracking::Tracker;
-use commands::{Command, Session, Table};
+use commands::{Command, Table};
 use engine::{Found, How};
 use keyspace::Place;
 use replication::log::Sealed;
 use replication::sync::Shown;
 use resp::{Mark, OwnedBatch, Protocol, Reply};
 use slot::Slot;
+use state::clients::Session;
+use state::clients::pops::Pops;
+use state::flow::budget::Holding;
+use state::pushes::tracking::Tracker;
 use std::ops::Range;
 use std::sync::Arc;
 

@@ -17,8 +17,9 @@ use crate::ids::ConnId;
 use crate::message::batch::{Batch, Running, Work};
 use crate::message::lane::Lane;
 use crate::table;
-use commands::{Product, ReplyMode, Session, StreamErrors};
+use commands::Product;
 use resp::{Args, OwnedBatch, Reply};
+use state::clients::{ReplyMode, Session, StreamErrors};
 
 /// Commands for a core to run.
 #[derive(Debug, Default)]

@@ -2,12 +2,12 @@
 //! its steps and its rules.
 
 use crate::ids::ConnId;
-use commands::CommandError;
 use commands::later::Dumping;
 use commands::migrate::{Migration, Parcel};
 use engine::Hold;
 use keyspace::Pin;
 use slot::Slot;
+use state::error::CommandError;
 
 /// Keys for the control plane to send to another server.
 #[derive(Debug)]

@@ -2,8 +2,8 @@
 
 use crate::connection::Connection;
 use crate::ids::ConnId;
-use commands::subscribers::{Push, Seat};
 use cross_core::order::Place;
+use state::pushes::subscribers::{Push, Seat};
 use std::any::Any;
 use std::sync::Arc;
 

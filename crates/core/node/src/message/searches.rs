@@ -1,6 +1,6 @@
 //! The waves of a query, their answers, and the jobs that move with a slice. `searches` runs them.
 
-use commands::indexing::{Answer, Ask, Job};
+use state::searches::{Answer, Ask, Job};
 
 /// The wave of a query: its core, and its number there.
 #[derive(Clone, Copy)]

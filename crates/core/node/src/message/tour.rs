@@ -2,8 +2,8 @@
 
 use crate::message::batch::Batch;
 use commands::Gathered;
-use commands::facts::MoveCheck;
 use engine::{LentCore, SnapshotFormat};
+use state::facts::MoveCheck;
 
 /// A visit of cores in ascending order.
 #[derive(Debug)]

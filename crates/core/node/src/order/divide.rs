@@ -34,7 +34,7 @@ use crate::order::share::{Member, Share, Task};
 use crate::waits::{Event, Queue};
 use commands::joined::join;
 use commands::table::Joined;
-use commands::{Command, ReplyMode, Row, Session};
+use commands::{Command, Row};
 use cross_core::order::{Order, Stamp};
 use engine::Found;
 use engine::{KeysAre, Request};
@@ -43,6 +43,7 @@ use replication::log::Sealed;
 use resp::{Args, Mark, OwnedBatch, Reply};
 use slot::Slot;
 use smallvec::SmallVec;
+use state::clients::{ReplyMode, Session};
 use std::ops::Range;
 use std::sync::Arc;
 

@@ -32,11 +32,12 @@ use crate::order::share::{Posted, Share, Task};
 use crate::waits::Wait;
 use crate::waits::locks::{Admits, Delayed, Waiter};
 use commands::joined::join;
-use commands::{Later, Run, Session};
+use commands::{Later, Run};
 use cross_core::order::Place;
 use engine::Found;
 use engine::{Caller, How, KeysAre, Outcome, Request};
 use resp::{Args, Mark, OwnedBatch, Reply};
+use state::clients::Session;
 use std::collections::{HashMap, VecDeque};
 
 /// Why a command is late.

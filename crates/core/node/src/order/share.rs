@@ -6,13 +6,13 @@
 use crate::ids::ConnId;
 use crate::message::divided::Commands;
 use crate::message::lane::Lane;
-use commands::StreamErrors;
-use commands::budget::Claim;
-use commands::subscribers::Push;
 use cross_core::order::Stamp;
 use replication::sync::Shown;
 use resp::OwnedBatch;
 use slot::Slot;
+use state::clients::StreamErrors;
+use state::flow::budget::Claim;
+use state::pushes::subscribers::Push;
 use std::ops::Range;
 use std::sync::Arc;
 

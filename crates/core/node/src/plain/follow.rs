@@ -7,10 +7,12 @@ use crate::message::batch::Batch;
 use crate::outbox::Outbox;
 use crate::plain::{PlainClients, has_lost_relay};
 use cluster::{LogLevel, PlainRoute};
-use commands::subscribers::Seat;
-use commands::{Session, carried, hand_over};
+use commands::carried;
 use engine::{Engine, PlainGate};
 use relay::Account;
+use state::clients::Session;
+use state::plain::hand_over;
+use state::pushes::subscribers::Seat;
 
 /// Returns the connection of a client that comes back with its account. It is closed if it cannot go on here.
 pub(crate) fn restore(

@@ -22,11 +22,13 @@ use crate::ids::ConnId;
 use crate::output::Replies;
 use canary::{Bug, is_planted};
 use cluster::PlainRoute;
-use commands::facts::CoreFacts;
-use commands::{CommandError, Now, Session, Table, carried};
+use commands::{Now, Table, carried};
 use config::Config;
 use engine::{Engine, PlainGate};
 use relay::{Account, MOST_CARRIED, Route};
+use state::clients::Session;
+use state::error::CommandError;
+use state::facts::CoreFacts;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A client that the core has given up.

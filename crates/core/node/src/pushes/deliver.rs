@@ -26,12 +26,12 @@ use crate::message::relocation::Via;
 use crate::pushes::Pushes;
 use crate::relocation::missed_pushes::MissedPushes;
 use cluster::{ClientKind, SlotNotice};
-use commands::Session;
-use commands::budget::SMALL;
-use commands::subscribers::{Kind, Notice, Push, Receivers};
 use engine::Engine;
 use replication::sync::Shown;
 use resp::{Mark, Protocol, Reply};
+use state::clients::Session;
+use state::flow::budget::SMALL;
+use state::pushes::subscribers::{Kind, Notice, Push, Receivers};
 use std::sync::Arc;
 
 /// Unsent bytes of a client from which on its pushes are kept by reference.

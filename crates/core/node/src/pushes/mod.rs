@@ -14,10 +14,9 @@ pub(crate) mod publishers;
 use crate::connection::Connection;
 use crate::ids::ConnId;
 use crate::order::share::{Posted, Share, Task};
-use commands::Published;
-use commands::budget::{Budget, Claim, SMALL, Use};
-use commands::subscribers::Push;
 use cross_core::order::{Order, Stamp};
+use state::flow::budget::{Budget, Claim, SMALL, Use};
+use state::pushes::subscribers::{Published, Push};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 

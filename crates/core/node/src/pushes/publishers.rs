@@ -19,14 +19,16 @@
 use crate::connection::Connections;
 use crate::ids::ConnId;
 use crate::table;
-use commands::facts::{Marks, NodeFacts};
+use commands::Queued;
 use commands::table::{Categories, Trait};
-use commands::{Command, Run, Session};
+use commands::{Command, Run};
 use config::events::{KEYEVENT, KEYSPACE};
 use engine::{Engine, PublishingScripts};
 use relay::BuildIdHasher;
 use resp::{Args, OwnedBatch};
 use slot::Slot;
+use state::clients::Session;
+use state::facts::{Marks, NodeFacts};
 use std::collections::HashMap;
 
 /// The clients and errands of one core that publish.

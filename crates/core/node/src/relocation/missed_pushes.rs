@@ -18,8 +18,8 @@
 use crate::ids::ConnId;
 use crate::message::relocation::{Missed, MoveMessage, Via};
 use canary::{Bug, is_planted};
-use commands::subscribers::{Audience, Notice, Push, Receivers, Seat};
 use slot::ones;
+use state::pushes::subscribers::{Audience, Notice, Push, Receivers, Seat};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 

@@ -28,9 +28,9 @@ use crate::connection::pace::INPUT_KEPT;
 use crate::connection::placement::Placement;
 use crate::connection::{Connection, Whereabouts};
 use crate::ids::ConnId;
-use commands::facts::{ClientCores, ClientFlags};
-use commands::subscribers::Seat;
 use slot::Homes;
+use state::facts::{ClientCores, ClientFlags};
+use state::pushes::subscribers::Seat;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 

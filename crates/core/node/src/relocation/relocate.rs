@@ -12,8 +12,8 @@ use crate::relocation::missed_pushes::MissedPushes;
 use crate::relocation::slot_notices::SlotNotices;
 use crate::relocation::{Relocation, is_drained};
 use cluster::SlotNotice;
-use commands::subscribers::{Seat, readdress};
 use engine::Engine;
+use state::pushes::subscribers::{Seat, readdress};
 use std::sync::Arc;
 
 /// The parts of a core with which connections move.

@@ -1,7 +1,7 @@
 //! Back-pressure from the log of changes: writes wait while the AOF or the replicas' stream is behind, or while a turn has changed enough.
 
-use commands::budget::Use;
 use engine::Engine;
+use state::flow::budget::Use;
 
 /// Bytes of the log that wait to be taken, above which writes are held back.
 const LOG_KEPT: usize = 64 << 20;

@@ -8,6 +8,7 @@ use crate::message::{Message, OwnKey};
 use crate::outbox::Outbox;
 use crate::waits::locks::Locks;
 use commands::Command;
+use commands::Queued;
 use commands::table::Trait;
 use engine::{Engine, Found};
 use keyspace::{Access, Expired, View};

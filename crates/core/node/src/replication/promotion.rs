@@ -9,8 +9,8 @@
 
 use crate::connection::{Connection, Connections, select};
 use crate::ids::ConnId;
-use commands::Session;
 use engine::Engine;
+use state::clients::Session;
 
 /// When this core last saw its node become a primary.
 #[derive(Debug, Default)]

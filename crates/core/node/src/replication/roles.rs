@@ -21,12 +21,12 @@ use crate::replication::own_keys::OwnKeys;
 use crate::replication::promotion::Promotion;
 use crate::replication::throttle::ThrottleGate;
 use crate::replication::write_pause::Holds;
-use commands::Session;
-use commands::facts::{FailoverState, ReplicationFacts};
-use commands::statistics::WaitReason;
 use engine::{Engine, Gates, HeldWrites, Loading, SyncGate};
 use replication::sync::Stage;
 use slot::{Slot, SlotSet};
+use state::clients::Session;
+use state::replication::{FailoverState, ReplicationFacts};
+use state::statistics::WaitReason;
 use std::sync::Arc;
 
 /// How long commands wait for a load before they are refused, milliseconds. Looked at when facts come.

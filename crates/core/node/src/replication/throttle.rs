@@ -13,8 +13,8 @@
 
 use crate::message::batch::Batch;
 use crate::waits::{Parked, Queue};
-use commands::statistics::WaitReason;
 use replication::Allowance;
+use state::statistics::WaitReason;
 use std::collections::VecDeque;
 
 /// A portion has the commands that use up so many milliseconds of the rate.

@@ -15,8 +15,8 @@
 use crate::control::{HeldBy, ToCluster, ToReplication, WritesHeld};
 use crate::message::Message;
 use crate::outbox::Outbox;
-use commands::Paused;
 use engine::Engine;
+use state::statistics::Paused;
 use std::collections::BTreeMap;
 
 /// After so many ticks, a hold counts as a pause (`presence.rs`). Shorter ones, as for CLUSTER SETSLOT, drop nobody's writes.

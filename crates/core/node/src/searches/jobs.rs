@@ -2,9 +2,9 @@
 
 use crate::message::searches::{Queued, SliceJobs, WaveId};
 use crate::waits::locks::Locks;
-use commands::CommandError;
-use commands::indexing::{Answer, Job};
 use engine::Engine;
+use state::error::CommandError;
+use state::searches::{Answer, Job};
 use std::collections::VecDeque;
 
 /// The budget of a step, for about a millisecond.

@@ -13,7 +13,7 @@
 //! 6. Asks and answers name their slices. An ask follows a slice that has left, and a job is split when some of its slices move.
 //! 7. The client's core merges and writes in steps, too. The time of all steps, on all cores, is the time of the command.
 //!
-//! Not here: what a job does (`commands::indexing`); what the core does with an [`Action`] (`core/searches.rs`).
+//! Not here: what a job does (`state::searches`); what the core does with an [`Action`] (`core/searches.rs`).
 
 mod jobs;
 mod queries;
@@ -24,11 +24,11 @@ use crate::message::Message;
 use crate::message::batch::{Batch, Work};
 use crate::message::searches::{Answered, Asked, SliceJobs, WaveId};
 use crate::waits::locks::Locks;
-use commands::indexing::{Job, Next, Query, Wave};
 use engine::Engine;
 use jobs::{Jobs, STEP};
 use queries::{Queries, Running};
 use slot::Homes;
+use state::searches::{Job, Next, Query, Wave};
 use std::collections::VecDeque;
 
 /// What the core has to do for its searches.

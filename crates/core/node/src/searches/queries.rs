@@ -2,8 +2,8 @@
 
 use crate::ids::ConnId;
 use crate::message::batch::Batch;
-use commands::indexing::{Owners, Query, Task};
 use engine::Engine;
+use state::searches::{Owners, Query, Task};
 use std::collections::{HashMap, VecDeque};
 
 /// For how long a query rests before it asks again by the same routing map.

@@ -27,8 +27,9 @@ use crate::message::tour::{CalledOff, Purpose, Reopened, Tour};
 use crate::table;
 use crate::waits::locks::Holder;
 use crate::waits::{Event, Queue, Wait};
-use commands::{Command, ReplyMode, Run, Session};
+use commands::{Command, Run};
 use resp::OwnedBatch;
+use state::clients::{ReplyMode, Session};
 
 impl Batch {
     /// Whether all keys of the node are on the batch's core.

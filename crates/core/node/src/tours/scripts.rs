@@ -27,9 +27,10 @@ use crate::table;
 use crate::waits::locks::Holder;
 use crate::waits::{Event, Queue, Wait};
 use cluster::LogLevel;
-use commands::{Command, Run, Session};
+use commands::{Command, Run};
 use engine::{CoreState, Scope, ScriptStop};
 use resp::{OwnedBatch, Protocol};
+use state::clients::Session;
 
 /// For how long a script can make parked cores wait to wake. SCRIPT KILL and other tours wait meanwhile.
 const EXCUSED_MS: u64 = 2_000;

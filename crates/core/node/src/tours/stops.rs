@@ -1,4 +1,4 @@
-//! Measures for how long this core keeps all others closed, and says for what. `commands::statistics::Stops` adds that up.
+//! Measures for how long this core keeps all others closed, and says for what. `state::statistics::Stops` adds that up.
 //!
 //! ```text
 //!     a locked tour:   the first core is closed ---- visit ---- visit ---- the last visit ends
@@ -13,10 +13,10 @@
 use crate::message::batch::Batch;
 use crate::message::tour::{Cut, Purpose, Tour};
 use crate::table;
-use commands::statistics::{StopCause, StopKind};
 use commands::table::ScriptCall;
 use commands::{Command, Run};
 use engine::Engine;
+use state::statistics::{StopCause, StopKind};
 
 /// What a batch does with all keys.
 #[derive(Clone, Copy)]

@@ -32,12 +32,13 @@ use crate::replication::cut;
 use crate::table;
 use crate::tours::stops;
 use crate::waits::{Event, Queue, Wait};
-use commands::budget::Overdrawn;
 use commands::table::{EveryCore, Flags, Trait};
-use commands::{CommandError, Exec, Gathered, Onward, Run};
+use commands::{Exec, Gathered, Onward, Run};
 use cross_core::order::{Place, Stamp};
 use engine::{How, LentCore, VisitedCore};
 use resp::Reply;
+use state::error::CommandError;
+use state::flow::budget::Overdrawn;
 use std::cell::Cell;
 use std::sync::Arc;
 

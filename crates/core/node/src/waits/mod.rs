@@ -30,9 +30,9 @@ pub(crate) mod reports;
 use crate::loans::Wanted;
 use crate::message::batch::Batch;
 use commands::Table;
-use commands::statistics::{WaitReason, WaitTimes};
 use engine::{Engine, Gates, Hold, Shut};
 use slot::Slot;
+use state::statistics::{WaitReason, WaitTimes};
 use std::collections::VecDeque;
 
 /// The most bytes of commands in a short batch.

@@ -8,7 +8,8 @@
 //! 3. A stuck core or disk delays reports for [`PATIENCE_MS`], and then no more until it has moved.
 
 use canary::{Bug, is_planted};
-use commands::facts::{Applied, CoreFacts, Role, Versions};
+use state::facts::{Applied, CoreFacts, Versions};
+use state::replication::Role;
 
 /// Rule 3.
 const PATIENCE_MS: u64 = 500;

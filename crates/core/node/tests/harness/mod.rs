@@ -8,9 +8,9 @@
 mod following;
 
 use commands::Now;
-use commands::facts::NodeFacts;
 use following::Following;
 use node::{ConnId, Core, FromControl, Message, Output, Sealed, Setup, Shipped, ToAdmin, ToControl};
+use state::facts::NodeFacts;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 

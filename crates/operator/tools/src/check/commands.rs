@@ -4,14 +4,15 @@
 //! options, and damaged payloads. A command that fails only because of the data is found when a node starts.
 
 use aof::{Piece, Reader};
-use commands::facts::CoreFacts;
 use commands::problems::Problem;
-use commands::statistics::Totals;
-use commands::{Now, ReplyMode, Run, Session, Table};
+use commands::{Now, Run, Table};
 use engine::{Engine, How, Input};
 use indicatif::ProgressBar;
 use keyspace::Keyspace;
 use resp::{Args, Limits, Partial, Reply};
+use state::clients::{ReplyMode, Session};
+use state::facts::CoreFacts;
+use state::statistics::Totals;
 use std::error::Error;
 use std::fs::File;
 use std::io::Read;

@@ -91,7 +91,7 @@ impl Contents {
                 self.facts.insert(name, value);
             }
             Found::Library(code) => self.libraries.push(printable(library_name(code))),
-            Found::Index(command) => match commands::indexing::Catalog::read_command(command) {
+            Found::Index(command) => match state::searches::Catalog::read_command(command) {
                 Some(words) => self.indexes.push(printable(&words[1])),
                 None => self.indexes.push("one that is damaged".into()),
             },

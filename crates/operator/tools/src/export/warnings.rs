@@ -2,9 +2,9 @@
 
 use crate::key_reader::Found;
 use crate::terminal::quoted;
-use commands::indexing::Catalog;
 use rdb::Value;
 use rdb::file::{ARRAYS, FIELD_EXPIRY, PRODUCERS, holds_producers};
+use state::searches::Catalog;
 use std::collections::BTreeMap;
 use std::fmt;
 

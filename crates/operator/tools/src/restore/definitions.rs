@@ -9,8 +9,8 @@ use crate::key_reader::library_name;
 use crate::members::Primary;
 use crate::mirror::indexes;
 use crate::terminal::printable;
-use commands::indexing::Catalog;
 use resp::Response;
+use state::searches::Catalog;
 use std::collections::BTreeMap;
 use std::error::Error;
 

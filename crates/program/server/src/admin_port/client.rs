@@ -4,13 +4,14 @@
 //! 2. A command that the user may not run is refused here. A page that shows less to such a user fills no ACL LOG.
 
 use super::Node;
-use commands::error::Way;
+use commands::Table;
 use commands::report::Report;
-use commands::{Session, Table};
 use http::Login;
 use node::{Answer, Inquiry};
 use resp::{Args, OwnedBatch, Response, ResponseReader};
 use runtime::mailbox::Sender;
+use state::clients::Session;
+use state::error::Way;
 use std::rc::Rc;
 use std::sync::Arc;
 

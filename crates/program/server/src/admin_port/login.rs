@@ -4,11 +4,11 @@
 
 use super::{Client, Node};
 use crate::encryption::names_of_user;
-use commands::Session;
-use commands::acl_log::{Attempt, Refused};
-use commands::error::Way;
 use config::{Config, TlsAuthClients, TlsUserField};
 use http::{Request, Response, Status};
+use state::clients::Session;
+use state::clients::acl_log::{Attempt, Refused};
+use state::error::Way;
 use std::net::SocketAddr;
 use std::rc::Rc;
 

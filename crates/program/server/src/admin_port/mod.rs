@@ -25,10 +25,10 @@ pub use node::Node;
 
 use crate::assembly::Access;
 use crate::listening;
-use commands::facts::NodeFacts;
 use http::Roster;
 use routes::Routes;
 use runtime::control::{Ctx, ListenOptions, Task, TcpListener, spawn_executor};
+use state::facts::NodeFacts;
 use std::cell::RefCell;
 use std::error::Error;
 use std::rc::Rc;
@@ -79,7 +79,7 @@ pub fn start(access: Access, facts: Arc<NodeFacts>) -> Result<(), Box<dyn Error>
         tell.send(listening).unwrap_or_default();
         std::future::pending().await
     })?;
-    Ok(told.recv()?.map_err(|error| failed(commands::reason(&error)))?)
+    Ok(told.recv()?.map_err(|error| failed(state::error::reason(&error)))?)
 }
 
 /// Gives each connection of a listener a task.

@@ -41,7 +41,6 @@ use crate::messages::{Inbound, Membership, ToAdmin, ToBus, ToHub};
 use crate::supervision::Supervisor;
 use crate::{listening, start};
 use commands::exec::ControlAction;
-use commands::facts::{NodeFacts, ProcessFacts};
 use commands::{ControlExec, Run, Table};
 use config::{Config, SetError, Shutdown};
 use drain::Drain;
@@ -54,6 +53,7 @@ use runtime::control::{Ctx, Durability, Executor, ExecutorError, Worker, replace
 use runtime::data::ListenerChange;
 use runtime::mailbox::{Receiver, Sender};
 use runtime::memory_limit::MemoryLimits;
+use state::facts::{NodeFacts, ProcessFacts};
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
@@ -419,7 +419,7 @@ impl Admin {
                     };
                     handler(&mut exec, args, &mut reply)
                 }
-                _ => Err(commands::CommandError::not_a_cluster()),
+                _ => Err(state::error::CommandError::not_a_cluster()),
             },
             None => Err(Table::standard().why_not(args)),
         };
@@ -438,7 +438,7 @@ impl Admin {
             && let Err(error) = self.change_machine(cx, &mut config, args).await
         {
             reply.clear();
-            commands::CommandError::config_set(&error).write(&mut reply);
+            state::error::CommandError::config_set(&error).write(&mut reply);
             return self.answer(core, request.conn, reply).await;
         }
         let (mut awaited, mut done) = (None, Ok(()));
@@ -461,7 +461,7 @@ impl Admin {
                     done = self
                         .rewrite(cx)
                         .await
-                        .map_err(|why| commands::CommandError::config_not_rewritten(&why))
+                        .map_err(|why| state::error::CommandError::config_not_rewritten(&why))
                 }
                 ControlAction::Stop(how) => {
                     tracing::warn!("User requested shutdown...");
@@ -508,7 +508,7 @@ impl Admin {
         if next.dir() != self.config.dir() {
             let directory = path(self.config.dir()).join(path(next.dir()));
             let directory = cx.spawn_io(move || find_directory(&directory)).await;
-            let directory = directory.map_err(|error| failed("dir", commands::reason(&error)))?;
+            let directory = directory.map_err(|error| failed("dir", state::error::reason(&error)))?;
             next.set_working_directory(directory.as_os_str().as_encoded_bytes());
         }
         // After the load, the AOF goes on with the files that were loaded, and finds them by these names.
@@ -707,7 +707,7 @@ impl Admin {
         }
         for (core, conn) in std::mem::take(&mut self.said_shutdown) {
             let mut reply = Reply::new(resp::Protocol::Resp2);
-            commands::CommandError::shutdown_failed().write(&mut reply);
+            state::error::CommandError::shutdown_failed().write(&mut reply);
             self.answer(core, conn, reply).await;
         }
     }

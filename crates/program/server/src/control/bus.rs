@@ -43,8 +43,6 @@ use crate::messages::{ForCluster, ForExports, Inbound, Membership, ToAdmin, ToBu
 use clock::Clock;
 use cluster::balance::Memory;
 use cluster::{Cluster, LinkId, LogLevel, Output, RoutingMap};
-use commands::Published;
-use commands::facts::NodeFacts;
 use config::Config;
 use holds::{Holds, Question};
 use keys::Purpose;
@@ -65,6 +63,8 @@ use runtime::control::{
 use runtime::mailbox::{Receiver, Sender};
 use saves::Saves;
 use settings::settings;
+use state::facts::NodeFacts;
+use state::pushes::subscribers::Published;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::error::Error;
 use std::io;
@@ -559,9 +559,10 @@ impl Driver {
                 Output::Connect { link, ip, port } => self.connect(link, ip, port),
                 Output::Send { link, bytes } => self.send(link, bytes),
                 Output::Close { link } => self.close(link),
-                Output::Publish { shard, channel, message } => self
-                    .arrived
-                    .add(&self.facts.audience, commands::Published { shard, channel, text: message }),
+                Output::Publish { shard, channel, message } => self.arrived.add(
+                    &self.facts.audience,
+                    state::pushes::subscribers::Published { shard, channel, text: message },
+                ),
                 Output::SlotsMove(notice) => {
                     self.to_all_cores(|| FromControl::SlotsMove(Arc::clone(&notice))).await
                 }

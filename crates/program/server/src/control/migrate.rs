@@ -16,13 +16,13 @@
 use crate::control::dial::{Dialer, Exchange, address_of};
 use crate::control::stream::Stream;
 use crate::messages::Inbound;
-use commands::CommandError;
-use commands::facts::StopDeadline;
 use commands::migrate::{Dialogue, Migration, Parcel};
 use node::{FromControl, Shipment, Shipped};
 use peer_client::{Client, Failure, Patience};
 use runtime::control::Ctx;
 use runtime::mailbox::Sender;
+use state::error::CommandError;
+use state::facts::StopDeadline;
 use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::io;

@@ -8,9 +8,9 @@
 //!
 //! A core learns the limit, and whether it counts, from the messages of the control plane.
 
-use commands::statistics::Fullness;
 use config::Config;
 use node::FromControl;
+use state::statistics::Fullness;
 use std::sync::Arc;
 
 /// One core's part of the watch.

@@ -12,8 +12,8 @@ mod throttle;
 
 pub use settings::{Loaded, is_wanted};
 
-use commands::facts::{CertificateFacts, Certificates};
 use config::{Config, TlsUserField};
+use state::facts::{CertificateFacts, Certificates};
 use std::fmt::Display;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

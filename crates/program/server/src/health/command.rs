@@ -1,8 +1,8 @@
 //! `ringslot health`: asks a node of this machine for its state, prints one line, and exits with 0 or 1.
 
 use super::socket::Name;
-use commands::health::{NOT_READY, READY};
-use commands::reason;
+use state::error::reason;
+use state::health::{NOT_READY, READY};
 use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;

@@ -16,7 +16,7 @@
 //! 3. A message that we do not understand means that the node has no ports.
 //!
 //! A ping extension would be simpler, but Valkey logs a warning for each one that it does not know. Not here: the replies to
-//! CLUSTER SLOTS and CLUSTER SHARDS (`commands::core_ports`).
+//! CLUSTER SLOTS and CLUSTER SHARDS (`state::clients::core_ports`).
 
 use crate::machine::Cluster;
 use crate::membership::nodes::NodeKey;

@@ -1,13 +1,12 @@
 //! The process of a simulated node: its control plane, and its cores, which take turns in an order that the seed chooses.
 
 use super::host::PORT;
-use commands::CoreChoice;
-use commands::facts::{NodeFacts, Scale};
 use config::Config;
 use runtime::data::Bell;
 use runtime::simulated::{HostId, SimulatedCore, World};
 use server::assembly::{ControlPlane, assemble, lay_cluster_settings_over, node_facts};
 use server::core::Owner;
+use state::facts::{CoreChoice, NodeFacts, Scale};
 use std::collections::BTreeMap;
 use std::mem::ManuallyDrop;
 use std::rc::Rc;

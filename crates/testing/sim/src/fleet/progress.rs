@@ -15,9 +15,10 @@ mod load;
 use super::host::{Host, PORT};
 use super::process::Process;
 use super::{Fleet, PRIMARIES, SECOND_US};
-use commands::facts::{ReplicationFacts, Scale};
 use load::{Client, Command, command, key};
 use migration::State;
+use state::facts::Scale;
+use state::replication::ReplicationFacts;
 use std::sync::Arc;
 
 /// How long a job may take, and a request, microseconds. A node reports a stalled job before the first is over.

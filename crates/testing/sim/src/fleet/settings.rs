@@ -2,9 +2,9 @@
 
 use super::PRIMARIES;
 use super::host::{PLAIN_PORT, PORT};
-use commands::facts::Scale;
 use config::Config;
 use runtime::simulated::{ALL_HOSTS, Crash, HostId, World};
+use state::facts::Scale;
 use std::collections::BTreeMap;
 
 /// `cluster-node-timeout`, milliseconds.

@@ -12,11 +12,12 @@ use super::{Failure, KEYS, World, catch_panic, check_history, conn};
 use crate::client::encode;
 use crate::model::{Op, Outcome, Style};
 use cluster::{ClusterState, NodeId, RoutingMap, RoutingNode};
-use commands::facts::{JournalFacts, NodeFacts, ReplicationFacts, Scale};
-use commands::statistics::WaitReason;
 use node::{BusLoad, FromControl, Random};
 use replication::Allowance;
 use slot::{SLOT_COUNT, SlotSet};
+use state::facts::{JournalFacts, NodeFacts, Scale};
+use state::replication::ReplicationFacts;
+use state::statistics::WaitReason;
 use std::sync::Arc;
 
 /// How a command gets to keys of other cores.

@@ -1,9 +1,9 @@
 //! Inquiries of the admin port among the commands of clients. Each has to get one answer, with the figures of every core.
 
 use super::World;
-use commands::Session;
 use node::{Answer, ConnId, FromControl, Inquiry};
 use resp::OwnedBatch;
+use state::clients::Session;
 use std::collections::{BTreeSet, VecDeque};
 
 /// The inquiries of a run.

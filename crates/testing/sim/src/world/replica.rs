@@ -5,11 +5,11 @@ use crate::cut::CUT;
 use crate::model::text;
 use apply::applier::{Applier, Rules, Step};
 use apply::load::Loader;
-use commands::facts::ReplicationFacts;
 use keyspace::Entry;
 use node::{FromControl, KeysHere, Random, ToReplication};
 use replication::Merge;
 use replication::log::{Sealed, Unit};
+use state::replication::ReplicationFacts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

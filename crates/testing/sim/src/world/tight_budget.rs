@@ -4,8 +4,8 @@
 //! shares put reads off, and scripts wait at the gate. One order still has to explain all answers, and nothing may stay claimed.
 
 use super::{Failure, World, catch_panic, check_history};
-use commands::budget::{Budget, Buffers, Claim, Holding, Use};
-use commands::facts::{NodeFacts, Scale};
+use state::facts::{NodeFacts, Scale};
+use state::flow::budget::{Budget, Buffers, Claim, Holding, Use};
 use std::sync::Arc;
 
 /// With this, a reply is short up to 16 bytes.

@@ -6,8 +6,8 @@
 use super::hold::Hold;
 use super::{Failure, World, catch_panic, new_core_of};
 use crate::client::encode;
-use commands::facts::NodeFacts;
 use node::Random;
+use state::facts::NodeFacts;
 use std::sync::Arc;
 
 const LIBRARY: &str = "#!lua name=counting

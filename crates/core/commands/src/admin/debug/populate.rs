@@ -8,10 +8,10 @@
 //! Each core makes the keys of its own slots. As in Redis, keys that are there stay as they are, replicas hear nothing of
 //! the new ones, and in a cluster some may be in slots of other nodes.
 
-use crate::error::CommandError;
 use crate::framework::{Exec, Visit};
 use keyspace::{ExpiryChange, Form, NewValue};
 use resp::{Args, parse_integer};
+use state::error::CommandError;
 use std::sync::Arc;
 
 /// What a key takes beside its value, about, in bytes.

@@ -1,7 +1,7 @@
 //! DEBUG PROTOCOL: a reply of each type, for authors of clients.
 
-use crate::error::CommandError;
 use resp::Reply;
+use state::error::CommandError;
 
 /// Writes a reply of this type. Fails if there is no such type.
 pub(super) fn answer(kind: &[u8], reply: &mut Reply) -> Result<(), CommandError> {

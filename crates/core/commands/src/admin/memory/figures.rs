@@ -9,9 +9,9 @@
 //!
 //! Buffers of replicas, of the journal and of the cluster's links, and the memory of scripts, are beside `used`.
 
-use crate::state::facts::CoreFacts;
-use crate::statistics::Totals;
 use config::{Config, Id};
+use state::facts::CoreFacts;
+use state::statistics::Totals;
 
 /// The figures, in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -142,7 +142,7 @@ impl Figures {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::facts::ReplicaRow;
+    use state::replication::ReplicaRow;
     use std::sync::Arc;
 
     #[test]

@@ -6,12 +6,12 @@
 
 use super::Result;
 use super::list::{ClientType, flags};
-use crate::error::CommandError;
 use crate::framework::ClientRow;
-use crate::state::Session;
 use acl::UserId;
 use config::Config;
 use resp::{Args, parse_integer};
+use state::clients::Session;
+use state::error::CommandError;
 use std::collections::BTreeSet;
 use std::mem::discriminant;
 

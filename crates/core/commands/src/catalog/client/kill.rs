@@ -3,9 +3,9 @@
 use super::Result;
 use super::filter::{Filter, Purpose};
 use super::list::session_of;
-use crate::error::CommandError;
 use crate::framework::{Exec, Gathered, Visit};
 use resp::{Args, Reply};
+use state::error::CommandError;
 
 /// CLIENT KILL address | filter value [filter value ...]
 pub(super) fn check(cx: &Exec<'_>, args: Args<'_>) -> Result {

@@ -1,9 +1,9 @@
 //! The links to replicas, to the primary and of imports as clients. The control plane has their sockets, so no core lists them.
 
 use crate::framework::{ClientRow, ClientTraffic, Table, Visit};
-use crate::state::Session;
-use crate::state::facts::LinkClient;
 use resp::OwnedBatch;
+use state::clients::Session;
+use state::replication::LinkClient;
 use std::sync::Arc;
 
 /// Returns a row for each link in the first visit of a command, and none in the others.

@@ -7,11 +7,11 @@
 use super::Result;
 use super::filter::{Filter, Purpose, is_filter};
 use super::tracking::redirection;
-use crate::error::CommandError;
 use crate::framework::{ClientRow, ClientTraffic, Exec, Gathered, Table, Visit};
-use crate::state::Session;
 use config::Config;
 use resp::{Args, Protocol, Reply, parse_integer};
+use state::clients::Session;
+use state::error::CommandError;
 use std::io::Write;
 
 /// The types of clients by which LIST and KILL select.

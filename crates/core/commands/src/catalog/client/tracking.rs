@@ -3,11 +3,11 @@
 //! TRACKING visits every core, because the client to which invalidations are redirected may be on any of them.
 
 use super::Result;
-use crate::error::CommandError;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::subscribers::Seat;
-use crate::state::tracking::{Options, Tracker};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::pushes::subscribers::Seat;
+use state::pushes::tracking::{Options, Tracker};
 
 /// `CLIENT TRACKING ON | OFF [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]`
 ///

@@ -5,7 +5,7 @@
 //!     cmdstat_get:calls=2,usec=9              a field with the name `cmdstat_`, the label `get`, and a row as its value
 //! ```
 
-use crate::statistics::Latencies;
+use state::statistics::Latencies;
 use std::borrow::Cow;
 use std::fmt::{self, Display, Write};
 

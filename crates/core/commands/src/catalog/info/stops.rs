@@ -2,7 +2,7 @@
 
 use super::report::{Report, Value};
 use crate::framework::Exec;
-use crate::statistics::{StopTally, Totals};
+use state::statistics::{StopTally, Totals};
 
 /// Writes the sums, and a line for each cause.
 pub(super) fn write(report: &mut Report, cx: &Exec<'_>, _: &Totals) {

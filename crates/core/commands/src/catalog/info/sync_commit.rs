@@ -1,9 +1,9 @@
 //! The fields of sync commit, which end the section Replication. A node has none until the mode is on, or about to be.
 
 use super::report::{Report, Value};
-use crate::state::facts::SyncFacts;
-use crate::statistics::HubCounters;
 use cluster::{Member, SyncStatus};
+use state::replication::SyncFacts;
+use state::statistics::HubCounters;
 
 /// Adds the fields.
 pub(super) fn write(report: &mut Report, status: &SyncStatus, facts: &SyncFacts, counters: &HubCounters) {

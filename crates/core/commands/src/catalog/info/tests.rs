@@ -1,6 +1,6 @@
 use super::*;
 use crate::scenario::{MiniNode, replica};
-use crate::state::facts::ReplicationFacts;
+use state::replication::ReplicationFacts;
 use std::sync::Arc;
 
 fn fields(text: &str) -> Vec<(String, String)> {

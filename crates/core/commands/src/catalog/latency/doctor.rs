@@ -1,7 +1,7 @@
 //! LATENCY DOCTOR: what the samples say, and what to do about it.
 
-use crate::statistics::{LatencyEvent, Series};
 use config::{AppendFsync, Config};
+use state::statistics::{LatencyEvent, Series};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 

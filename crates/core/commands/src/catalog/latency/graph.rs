@@ -12,7 +12,7 @@
 //!     mmm
 //! ```
 
-use crate::statistics::{LatencyEvent, Series};
+use state::statistics::{LatencyEvent, Series};
 
 /// Samples that stand side by side.
 const COLUMNS: usize = 80;
@@ -81,7 +81,7 @@ fn age(seconds: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::statistics::LatencyEvents;
+    use state::statistics::LatencyEvents;
 
     #[test]
     fn columns_are_as_high_as_their_samples() {

@@ -1,11 +1,11 @@
 //! The commands that read elements by their indexes, or figures of an array.
 
 use super::{Outcome, array_of, bounds, index, indexes, write_element, write_list};
-use crate::error::{ArrayError, CommandError};
 use crate::framework::Exec;
 use crate::framework::words::{is, write_double};
 use arrays::{Array, LAST_INDEX};
 use resp::{Args, Reply, parse_integer};
+use state::error::{ArrayError, CommandError};
 
 /// The most indexes of ARGETRANGE, as in Redis.
 const RANGE_MAX: u64 = 1_000_000;

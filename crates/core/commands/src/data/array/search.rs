@@ -1,13 +1,13 @@
 //! The commands that look at the elements in a range, and pass over its empty indexes.
 
 use super::{Outcome, array_of, bounds, index, write_element, write_list};
-use crate::error::{ArrayError, CommandError};
 use crate::framework::Exec;
 use crate::framework::words::is;
 use arrays::grep::{EXPRESSION_MAX, Grep, PREDICATES_MAX, Test};
 use arrays::number::{Operation, Total};
 use arrays::{Array, Item};
 use resp::{Args, Reply, parse_integer};
+use state::error::{ArrayError, CommandError};
 
 const TESTS: [(&str, Test); 4] =
     [("EXACT", Test::Exact), ("MATCH", Test::Contains), ("GLOB", Test::Glob), ("RE", Test::Expression)];

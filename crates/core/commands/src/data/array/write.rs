@@ -1,7 +1,6 @@
 //! The commands that change an array.
 
 use super::{Outcome, index, indexes, unsigned};
-use crate::error::{ArrayError, CommandError};
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
 use arrays::{Array, Before, LAST_INDEX};
@@ -9,6 +8,7 @@ use datatypes::collection::{Collection, Parts};
 use datatypes::extension::{Extension, Undo, Value};
 use keyspace::{ExpiryChange, Key, NewValue, ValueRef};
 use resp::{Args, Reply, parse_integer};
+use state::error::{ArrayError, CommandError};
 use std::ops::RangeInclusive;
 
 type Kept = Option<Box<dyn Undo>>;

@@ -16,13 +16,13 @@
 use super::{Outcome, position, unit, write_distance, write_position};
 use crate::data::sort::partial;
 use crate::data::sorted_set::log_result;
-use crate::error::CommandError;
 use crate::framework::{Event, Exec, Removal};
 use datatypes::geo::{Found, Position, Search, Shape, Unit, middle};
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{Conditions, SortedSet, SortedSetRef, parse_score};
 use keyspace::{ExpiryChange, OwnedValue};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 use std::cmp::Ordering;
 
 /// The kind of command. All share their options, except for a few.

@@ -18,11 +18,11 @@ use super::{
     Outcome, field_time, len_if_overdue, log_expiry, log_fields, note_expired, remove_expired,
     replaced_expired, write_or_null,
 };
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::hash::{Hash, HashRef, SetExpiry};
 use keyspace::Key;
 use resp::{Args, Reply};
+use state::error::CommandError;
 
 /// HGETDEL key FIELDS numfields field [field ...]
 pub(super) fn hgetdel(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {

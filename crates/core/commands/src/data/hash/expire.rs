@@ -16,11 +16,11 @@
 use super::usual_order::{OF_EXPIRE, with_fields_last, with_time_first};
 use super::{Outcome, field_time, log_expiry, log_fields};
 use crate::data::expire::Conditions;
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::hash::{ExpirySet, Hash, HashRef, LATEST_EXPIRY};
 use keyspace::Key;
 use resp::{Args, Reply, format_integer, parse_integer};
+use state::error::CommandError;
 
 /// Redis 8 refuses commands with a later time, in unix milliseconds, also from its primary.
 const LATEST_IN_REDIS: u64 = (1 << 46) - 1;

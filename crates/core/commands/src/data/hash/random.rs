@@ -5,12 +5,12 @@
 //! RESP3, and a flat array in RESP2.
 
 use super::{Outcome, field_time, write_item};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::limits::longest_reply;
 use datatypes::hash::HashRef;
 use datatypes::listpack::Item;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// `HRANDFIELD key [count [WITHVALUES]]`. A positive count asks for different fields, a negative one for so many
 /// draws.

@@ -5,14 +5,14 @@
 use super::get::write_number;
 use super::portable::{KEEPS_EMPTIED, has_float_type, log_steps, whole};
 use super::{Outcome, budget, integer, is_for_valkey, last_path, origin, origin_of_clients, parse_path};
-use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
-use crate::state::StreamErrors;
 use datatypes::extension::{Extension, Undo, Value};
 use json::{Arithmetic, Fragment, Origin, Outcome as Done, Path, Plan, Write};
 use keyspace::Key;
 use resp::{Args, Reply};
+use state::clients::StreamErrors;
+use state::error::CommandError;
 
 /// The text of a path, and the write.
 pub(super) type Request<'a> = Result<(&'a [u8], Write), CommandError>;

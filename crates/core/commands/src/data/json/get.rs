@@ -1,11 +1,11 @@
 //! JSON.GET, JSON.MGET and JSON.RESP: the values themselves. Only these commands take a path that computes a value.
 
 use super::{Outcome, document, is, is_for_valkey, last_path, origin, parse_path};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use datatypes::Decimal;
 use json::{Budget, Item, Json, Layout, Number, Origin, Path, Type};
 use resp::{Args, Reply};
+use state::error::CommandError;
 use std::collections::BTreeSet;
 
 /// JSON.GET key [INDENT text] [NEWLINE text] [SPACE text] [path ...]

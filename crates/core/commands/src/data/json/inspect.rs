@@ -1,11 +1,11 @@
 //! The commands that answer with a fact about each match: its type, its length, its names, its memory.
 
 use super::{Outcome, document, integer, is_for_valkey, last_path, parse_path};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::spec::help;
 use json::{Budget, Fragment, Json, Path};
 use resp::{Args, Reply};
+use state::error::CommandError;
 
 /// What an old path answers if there is nothing to tell about.
 #[derive(Clone, Copy, PartialEq)]

@@ -5,13 +5,13 @@
 use super::change::{Request, apply};
 use super::portable::{has_dependent_triples, is_portable_mset, log_steps, whole};
 use super::{Outcome, budget, is, last_path, origin, parse_path};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::collection::{Collection, Parts};
 use datatypes::extension::Extension;
 use json::{Budget, Condition, FloatType, Fragment, Json, Origin, Path, Plan, Reversal, Step, Write};
 use keyspace::{Entry, ExpiryChange, Key, NewValue, Spot, ValueRef, ValueType};
 use resp::{Args, Reply};
+use state::error::CommandError;
 use std::collections::BTreeMap;
 
 /// JSON.SET key path value [NX | XX] [FPHA type]: OK, or null if nothing was set.

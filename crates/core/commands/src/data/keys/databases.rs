@@ -12,12 +12,12 @@
 //!    SYNC and ASYNC.
 
 use super::Outcome;
-use crate::error::CommandError;
 use crate::framework::{Exec, Gathered, Visit};
 use cluster::RoutingMap;
 use keyspace::Expired;
 use resp::{Args, Reply, parse_integer};
 use slot::Slot;
+use state::error::CommandError;
 
 pub(super) fn no_check(_: &Exec, _: Args) -> Outcome {
     Ok(())

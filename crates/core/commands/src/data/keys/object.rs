@@ -1,13 +1,13 @@
 //! OBJECT: facts about how a value is stored and used.
 
 use super::{KEYSPACE, Outcome, READONLY};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::table::{Command, Flags, KeySpec, Run, Trait, at};
 use crate::spec::help;
-use crate::spec::key_flags::RO;
 use keyspace::{Form, Key, ValueRef};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
+use state::flags::key_flags::RO;
 
 pub(super) const SUBCOMMANDS: &[Command] = &[
     about("object|encoding", object_encoding),

@@ -67,7 +67,7 @@ fn move_or_wait(
     timeout: usize,
     from: End,
     to: End,
-) -> Result<bool, crate::error::CommandError> {
+) -> Result<bool, state::error::CommandError> {
     let until_ms = until_of_seconds(args.get(timeout), cx.now.unix_ms())?;
     let (source, destination) = (cx.key(args, 1), cx.key(args, 2));
     let moved = move_element(cx, &source, &destination, from, to, reply)?;

@@ -14,12 +14,12 @@
 //!    Redis.
 
 use super::{Outcome, not_below, write_element};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
-use crate::state::pops::Source;
 use datatypes::list::{End, List, ListRef};
 use keyspace::{Key, Readable, Stored};
 use resp::{Args, Reply, format_integer};
+use state::clients::pops::Source;
+use state::error::CommandError;
 use std::ops::Range;
 
 /// `LPOP key [count]`

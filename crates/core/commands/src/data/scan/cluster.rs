@@ -14,18 +14,18 @@
 //! 3. A slot that is moving has keys on two nodes. A step ends in front of it, and admission answers TRYAGAIN to its cursor.
 
 use super::{Filter, Found, Outcome, collection, write_keys};
-use crate::error::CommandError;
 use crate::framework::control::parse_slot;
 use crate::framework::extension::type_names;
 use crate::framework::table::{Categories, Command, EveryCore, Flags, Run, Trait, at};
 use crate::framework::visit::ScanStep;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::spec::key_flags::NOT_KEY;
-use crate::state::facts::CoreFacts;
 use cluster::RoutingMap;
 use keyspace::Cursor;
 use resp::{Args, Reply};
 use slot::{Slot, SlotRange, slot_of};
+use state::error::CommandError;
+use state::facts::CoreFacts;
+use state::flags::key_flags::NOT_KEY;
 
 /// CLUSTERSCAN.
 pub(super) const CLUSTER_SCAN: Command =

@@ -22,10 +22,10 @@
 //! Not here: what a cursor means (`datatypes::dict`), and SCAN, which iterates over slots (`scan.rs`).
 
 use super::stamp::Stamp;
-use crate::error::CommandError;
 use crate::framework::Exec;
 use config::glob;
 use resp::{Args, Protocol, Reply, parse_integer};
+use state::error::CommandError;
 
 /// The options of HSCAN, SSCAN or ZSCAN.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,11 +10,11 @@
 //! from Ringslot 0.8, or from another primary behind a plain port, whose keys have another order. So at a plain port the stamp
 //! tells the primary's epoch. Elsewhere all its bits are set.
 
-use crate::state::Session;
-use crate::state::facts::CoreFacts;
 use cluster::PlainRoute;
 use datatypes::SCAN_GRAIN_BITS;
 use keyspace::Cursor;
+use state::clients::Session;
+use state::facts::CoreFacts;
 
 const NUMBER_BITS: u32 = 31;
 const COLLECTION_STAMP_BITS: u32 = SCAN_GRAIN_BITS - 1;

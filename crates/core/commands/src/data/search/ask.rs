@@ -4,15 +4,15 @@
 //! one core has all keys and indexes, and does the same at once.
 
 use super::{Outcome, family, index_of, unknown_index};
-use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::Session;
-use crate::state::facts::NodeFacts;
-use crate::state::search::{Cursor, Defined, Query, Reading, Step, Task, Told, check_alone};
 use config::Config;
 use resp::{Args, Reply, parse_integer};
 use search::{Answer, Family, Figures, Hybrid, InfoOptions, Request, Status};
+use state::clients::Session;
+use state::error::CommandError;
+use state::facts::NodeFacts;
+use state::searches::{Cursor, Defined, Query, Reading, Step, Task, Told, check_alone};
 use std::sync::Arc;
 
 /// For how long a cursor waits for its next read at most.

@@ -8,14 +8,14 @@
 //! 4. In a cluster, the change of a client is noted for the ledger, and its reply waits until the other nodes have it.
 
 use super::{Outcome, denial, family, index_of, permit, unknown_index};
-use crate::error::CommandError;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::search::{Catalog, Defined, Query, Room, Step, Task, Told, check_alone, has_all_slots};
 use cluster::{ClusterState, RoutingMap};
 use resp::{Args, Reply};
 use search::{Definition, Family};
 use slot::SlotSet;
+use state::error::CommandError;
+use state::searches::{Catalog, Defined, Query, Room, Step, Task, Told, check_alone, has_all_slots};
 
 /// The most indexes of a node, the most aliases, and the most bytes of an alias.
 const MOST: usize = 1024;

@@ -1,12 +1,12 @@
 //! FT._PART and FT._PURGE, by which another node asks for this node's part of a query, or of FT.DROPINDEX DD.
 
 use super::{Outcome, ask, permit};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::table::EveryCore;
-use crate::state::search::part::{read_order, write_reply};
-use crate::state::search::{Query, Task};
 use resp::Args;
+use state::error::CommandError;
+use state::searches::part::{read_order, write_reply};
+use state::searches::{Query, Task};
 use std::sync::Arc;
 
 /// Only a transaction or a script would make a tour.

@@ -12,11 +12,11 @@
 //!    has changed.
 
 use super::{Outcome, write_member};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec, Removal};
 use datatypes::set::{self, Set, SetRef};
 use keyspace::{Entry, ExpiryChange, Key, OwnedValue, Readable, View};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// SINTER key [key ...]
 pub(super) fn sinter(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {

@@ -6,13 +6,13 @@
 //!    meaning. With a negative count, members are drawn one by one and may repeat.
 
 use super::{Outcome, write_member};
-use crate::error::CommandError;
 use crate::framework::limits::longest_reply;
 use crate::framework::{Event, Exec, Removal};
-use crate::state::pops::Source;
 use datatypes::set::{Set, SetRef};
 use keyspace::{ExpiryChange, OwnedValue, Stored};
 use resp::{Args, Reply, parse_integer};
+use state::clients::pops::Source;
+use state::error::CommandError;
 use std::mem;
 
 /// The greatest number of members in one SREM of the log.

@@ -1,7 +1,6 @@
 //! What the handlers of all sketches share: their values in the keyspace, numbers in arguments, and parts of replies.
 
 use super::Outcome;
-use crate::error::CommandError;
 use crate::framework::Exec;
 pub(super) use crate::framework::words::write_double;
 use datatypes::collection::{Collection, Parts};
@@ -11,6 +10,7 @@ use datatypes::sorted_set::parse_score;
 use keyspace::{Entry, ExpiryChange, Key, NewValue, ValueRef};
 use resp::{Args, Reply};
 use sketches::{Refused, Room};
+use state::error::CommandError;
 use std::ops::{Range, RangeBounds};
 
 fn sketch_of<T: Value>(entry: Entry<'_>) -> Result<&T, CommandError> {

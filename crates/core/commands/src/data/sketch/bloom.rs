@@ -3,7 +3,6 @@
 use super::access::{create, integer_in, probability, read};
 use super::filter::{Filter, add_items, insert_options};
 use super::{Outcome, chunks};
-use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Undo, Value};
@@ -11,6 +10,7 @@ use keyspace::Key;
 use resp::{Args, Reply};
 use sketches::bloom::{MAX_EXPANSION, MIN_ERROR_RATE, Shape};
 use sketches::{Bloom, Refused};
+use state::error::CommandError;
 
 impl Filter for Bloom {
     const ADDED: Event = Event::BF_ADD;

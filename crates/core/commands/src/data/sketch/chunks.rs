@@ -2,10 +2,10 @@
 
 use super::Outcome;
 use super::access::{change, integer_in, read_for_write, store, with_room};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use resp::{Args, Reply};
 use sketches::chunks::{self, Chunked};
+use state::error::CommandError;
 
 fn iterator(args: Args) -> Result<u64, CommandError> {
     integer_in(args.get(2), ..).ok_or(CommandError::NotInteger)

@@ -5,7 +5,6 @@ use super::access::{
     change, create, increments, integer_in, probability, read, read_all, read_for_write, source_keys, store,
     write_info,
 };
-use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Extension, Undo, Value};
@@ -13,6 +12,7 @@ use datatypes::parse_i64;
 use resp::{Args, Reply};
 use sketches::CountMin;
 use sketches::count_min::{MAX_DEPTH, dimensions};
+use state::error::CommandError;
 
 /// CMS.INITBYDIM key width depth
 pub(super) fn initbydim(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {

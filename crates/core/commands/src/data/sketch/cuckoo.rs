@@ -3,7 +3,6 @@
 use super::access::{change, create, integer_in, read, write_info};
 use super::filter::{Filter, add_items, insert_options};
 use super::{Outcome, chunks};
-use crate::error::CommandError;
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Undo, Value};
@@ -11,6 +10,7 @@ use keyspace::Key;
 use resp::{Args, Reply};
 use sketches::cuckoo::{MAX_EXPANSION, MAX_FILTERS, Shape};
 use sketches::{Cuckoo, Refused, Room};
+use state::error::CommandError;
 
 impl Filter for Cuckoo {
     const ADDED: Event = Event::CF_ADD;

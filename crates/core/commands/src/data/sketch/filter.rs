@@ -2,13 +2,13 @@
 
 use super::Outcome;
 use super::access::{change, read};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::extension::Value;
 use keyspace::Key;
 use resp::{Args, Reply};
 use sketches::{Refused, Room};
 use smallvec::SmallVec;
+use state::error::CommandError;
 
 /// A Bloom filter or a Cuckoo filter.
 pub(super) trait Filter: Value {

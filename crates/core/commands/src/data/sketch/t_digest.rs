@@ -4,7 +4,6 @@ use super::access::{
     change, integer_in, read, read_all, read_for_write, source_keys, store, write_double, write_info,
 };
 use super::{Outcome, access};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Extension, Value};
 use datatypes::sorted_set::parse_score;
@@ -12,6 +11,7 @@ use resp::{Args, Reply};
 use sketches::TDigest;
 use sketches::t_digest::MAX_COMPRESSION;
 use smallvec::SmallVec;
+use state::error::CommandError;
 
 const DEFAULT_COMPRESSION: u32 = 100;
 

@@ -2,12 +2,12 @@
 
 use super::Outcome;
 use super::access::{change, create, increments, integer_in, read, write_double, write_pairs};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::sorted_set::parse_score;
 use resp::{Args, Reply};
 use sketches::top_k::{MAX_DEPTH, MAX_INCREMENT, MAX_K, Shape};
 use sketches::{MAX_ARRAY, Refused, TopK};
+use state::error::CommandError;
 
 fn sketch<'a>(cx: &'a mut Exec, args: Args) -> Result<&'a TopK, CommandError> {
     read(cx, args)?.ok_or_else(CommandError::no_top_k)

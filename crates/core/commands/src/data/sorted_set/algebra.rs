@@ -14,13 +14,13 @@
 //! 5. Only Redis 8 has AGGREGATE COUNT, so its result is logged instead of the command.
 
 use super::{Outcome, begin, gather, log_result, store_result, write_element};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::listpack::Item;
 use datatypes::set::SetRef;
 use datatypes::sorted_set::{SortedSetRef, parse_score};
 use keyspace::{Entry, Key, ValueRef, ValueType, View};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 use std::borrow::Cow;
 use std::collections::hash_map::{self, HashMap};
 

@@ -12,15 +12,15 @@
 //! BZPOPMIN gives key, member and score.
 
 use super::{Outcome, write_double, write_member};
-use crate::error::CommandError;
 use crate::framework::blocking::{Timeout, until_of_seconds};
 use crate::framework::patch::Changes;
 use crate::framework::{Event, Exec, Wait};
-use crate::state::pops::Source;
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{SortedSet, SortedSetRef};
 use keyspace::{Key, ValueType};
 use resp::{Args, Reply, format_integer, parse_integer};
+use state::clients::pops::Source;
+use state::error::CommandError;
 use std::ops::Range;
 
 /// The end from which elements are taken.

@@ -5,11 +5,11 @@
 //! one and may repeat.
 
 use super::{Outcome, begin, write_element, write_member};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::limits::longest_reply;
 use datatypes::sorted_set::SortedSetRef;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// `ZRANDMEMBER key [count [WITHSCORES]]`. A positive count asks for different members, a negative one for so many
 /// draws.

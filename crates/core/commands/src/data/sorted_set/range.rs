@@ -11,11 +11,11 @@
 //! 3. In a range by rank, LIMIT with the count -1 is accepted and has no effect.
 
 use super::{Outcome, begin, gather, store_result, write_element};
-use crate::error::CommandError;
 use crate::framework::patch::Changes;
 use crate::framework::{Event, Exec};
 use datatypes::sorted_set::{LexRange, ScoreRange, SortedSet, SortedSetRef, ranks_between};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// The kind of range: its two ends are ranks, scores or members.
 #[derive(Clone, Copy, PartialEq, Eq)]

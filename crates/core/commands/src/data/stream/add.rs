@@ -15,11 +15,11 @@ use super::delete::References;
 use super::producers::{self, Sender};
 use super::trim::{exact_arguments, trim_with};
 use super::{Outcome, free_later, id_of, id_text, write_id};
-use crate::error::CommandError;
 use crate::framework::patch::{Call, Changes};
 use crate::framework::{Event, Exec};
 use datatypes::stream::{AddError, Counters, NewId, Stream, StreamId, Trim, Trimmed, Trimming};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// The options of XADD and XTRIM.
 struct Options<'a> {

@@ -10,10 +10,10 @@
 
 use super::effects::{Named, log_deleted};
 use super::{Outcome, ids_of};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::stream::Stream;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// The replies for one id.
 const NOT_FOUND: i64 = -1;

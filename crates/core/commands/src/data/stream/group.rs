@@ -7,11 +7,11 @@
 //! 3. For WATCH, groups are no part of the key, as in Redis.
 
 use super::{Outcome, free_later, id_of};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::stream::{Stream, StreamId, StreamLarge};
 use keyspace::Edit;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 const HELP: &[&str] = &[
     "CREATE <key> <groupname> <id|$> [option]",

@@ -8,10 +8,10 @@
 
 use super::producers::default_window;
 use super::{Outcome, write_entries, write_entry, write_id, write_owner};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use datatypes::stream::{Consumer, ConsumerId, Group, Producers, StreamId, StreamLarge, StreamRef};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// How many entries FULL shows without COUNT.
 const SHOWN: usize = 10;

@@ -9,11 +9,11 @@
 
 use super::effects::Named;
 use super::{Outcome, end_of, id_of, ids_of, release, start_of, write_entry, write_id, write_owner};
-use crate::error::CommandError;
 use crate::framework::{Effects, Event, Exec};
 use datatypes::stream::{Claim, Claimed, Delivery, Group, RELEASED, Stream, StreamId, StreamRef};
 use keyspace::Key;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// The greatest COUNT of XAUTOCLAIM, which examines up to ten times as many entries. Redis's limit keeps the
 /// size of its list of ids within a signed number.

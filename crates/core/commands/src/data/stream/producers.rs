@@ -7,11 +7,11 @@
 //!    and it is never added. An entry that comes with its id is always added.
 
 use super::{Outcome, free_later, id_of};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use config::Config;
 use datatypes::stream::{Producers, Stream, StreamId, StreamLarge, Window};
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 use std::borrow::Cow;
 use xxhash_rust::xxh3::Xxh3Default;
 

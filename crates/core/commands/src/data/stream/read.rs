@@ -23,12 +23,12 @@ use super::effects::Named;
 use super::{
     Outcome, amount, id_of, id_text, release, write_entries, write_entry, write_id, write_id_and_fields,
 };
-use crate::error::CommandError;
 use crate::framework::blocking::{Timeout, until_of_milliseconds};
 use crate::framework::{Event, Exec, Wait};
 use datatypes::stream::{Delivered, Delivery, Entry, Stream, StreamId, StreamRef};
 use keyspace::{Key, ValueType};
 use resp::{Args, Deferred, Reply, parse_integer};
+use state::error::CommandError;
 
 /// The arguments of XREAD or XREADGROUP.
 struct Request<'a> {

@@ -12,11 +12,11 @@
 
 use super::effects::Named;
 use super::{Outcome, ids_of, write_id};
-use crate::error::CommandError;
 use crate::framework::{Event, Exec};
 use datatypes::stream::{Claim, Delivery, MOST_DELIVERIES, RELEASED, Stream, StreamId};
 use keyspace::Key;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 
 /// What becomes of the number of an entry's deliveries.
 #[derive(Clone, Copy)]

@@ -3,10 +3,10 @@
 //! A *digest* is the XXH3 hash of a value, as 16 hexadecimal digits. A client sends it in place of a long value.
 
 use super::{Outcome, delete, string};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use keyspace::Key;
 use resp::{Args, Reply};
+use state::error::CommandError;
 use xxhash_rust::xxh3::xxh3_64;
 
 const DIGEST_LEN: usize = 16;

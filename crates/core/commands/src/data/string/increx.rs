@@ -12,11 +12,11 @@
 use super::options::{Expiry, Unit};
 use super::{Outcome, integer, log_set, string};
 use crate::data::expire::is_over;
-use crate::error::CommandError;
 use crate::framework::{Event, Exec, Removal};
 use datatypes::LongDouble;
 use keyspace::{ExpiryChange, Form, Key, NewValue};
 use resp::{Args, Reply, format_integer, parse_integer};
+use state::error::CommandError;
 
 pub(super) fn increx(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let options = Options::read(args)?;

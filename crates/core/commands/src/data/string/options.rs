@@ -2,11 +2,11 @@
 
 use super::compare::{Comparison, Test};
 use super::{Outcome, integer};
-use crate::error::CommandError;
 use crate::framework::{Exec, Now};
-use crate::state::Session;
 use keyspace::{ExpiryChange, Key};
 use resp::{Args, ArgsIter};
+use state::clients::Session;
+use state::error::CommandError;
 
 /// The condition of SET's options NX (the key is missing) and XX (the key exists).
 #[derive(Clone, Copy, PartialEq, Eq)]

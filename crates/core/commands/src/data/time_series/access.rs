@@ -1,14 +1,14 @@
 //! What the handlers of time series share: their values in the keyspace, and numbers in arguments.
 
 use super::Outcome;
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::further::Outlook;
-pub(super) use crate::state::search::series::series_of;
 use datatypes::collection::Large;
 use datatypes::sorted_set::parse_score;
 use keyspace::{Entry, Key, OwnedValue};
 use resp::parse_integer;
+use state::error::CommandError;
+pub(super) use state::searches::series::series_of;
 use timeseries::Series;
 
 /// Returns the series that a command will find under a key, unless that has expired.

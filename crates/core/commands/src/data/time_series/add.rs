@@ -4,7 +4,6 @@ use super::access::{existing, finite, foresee, natural, series_of};
 use super::create::{Named, defaults, make};
 use super::links::{self, NO_COMPACTION};
 use super::{Outcome, request};
-use crate::error::CommandError;
 use crate::framework::further::Outlook;
 use crate::framework::patch::Call;
 use crate::framework::words::is;
@@ -14,6 +13,7 @@ use datatypes::extension::{Undo, Value};
 use datatypes::sorted_set::parse_score;
 use keyspace::Key;
 use resp::{Args, Reply, parse_integer};
+use state::error::CommandError;
 use timeseries::{Added, Policy, Sample, Series};
 
 fn read_time(text: &[u8], now_ms: u64) -> Outcome<u64> {

@@ -2,7 +2,6 @@
 
 use super::Outcome;
 use super::access::{change, existing, finite, natural, taken, unparsed};
-use crate::error::CommandError;
 use crate::framework::words::is;
 use crate::framework::{Event, Exec};
 use config::Config;
@@ -10,6 +9,7 @@ use datatypes::collection::{Collection, Parts};
 use datatypes::extension::{Extension, Label};
 use keyspace::{ExpiryChange, Key, NewValue};
 use resp::{Args, Reply};
+use state::error::CommandError;
 use timeseries::{Options, Policy, Series};
 
 /// The most labels of a series.

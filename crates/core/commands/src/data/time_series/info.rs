@@ -2,12 +2,12 @@
 
 use super::access::existing;
 use super::{Outcome, links};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::words::{is, write_double};
-use crate::state::search::series::write_labels;
 use datatypes::extension::Value;
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::searches::series::write_labels;
 use timeseries::{Rule, Series};
 
 fn write_numbers(reply: &mut Reply, pairs: &[(&str, u64)]) {

@@ -6,14 +6,14 @@
 use super::access::{change, existing, foresee, natural, series_of};
 use super::create::{MOST_LABELS, Named, defaults, make};
 use super::{Outcome, request};
-use crate::error::CommandError;
 use crate::framework::further::Outlook;
 use crate::framework::words::is;
 use crate::framework::{Event, Exec};
-use crate::state::search::has_all_slots;
 use config::series::{Compaction, MOST_RULES};
 use keyspace::{Key, View};
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::searches::has_all_slots;
 use timeseries::{Aggregator, Buckets, Change, Compacted, IfLost, Options, Refused, Rule, Sample, Series};
 
 /// The option of a command on a source that leaves the destinations as they are.

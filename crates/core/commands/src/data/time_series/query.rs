@@ -1,19 +1,19 @@
 //! The commands that choose series by their labels, and TS._PART, by which another node asks for its part of one.
 //!
-//! They go the way of [search queries](crate::state::search::series). In a transaction or a script one core has all keys, and answers at once.
+//! They go the way of [search queries](state::searches::series). In a transaction or a script one core has all keys, and answers at once.
 
 use super::{Outcome, request};
-use crate::error::CommandError;
 use crate::framework::rights::Call;
 use crate::framework::table::EveryCore;
 use crate::framework::{Exec, Gathered, Visit};
-use crate::state::Session;
-use crate::state::facts::NodeFacts;
-use crate::state::search::part::read_order;
-use crate::state::search::series::{Answer, Round};
-use crate::state::search::{Query, Step, Task, Told, check_alone, has_all_slots};
 use config::Config;
 use resp::{Args, Reply};
+use state::clients::Session;
+use state::error::CommandError;
+use state::facts::NodeFacts;
+use state::searches::part::read_order;
+use state::searches::series::{Answer, Round};
+use state::searches::{Query, Step, Task, Told, check_alone, has_all_slots};
 use std::sync::Arc;
 
 pub(super) const AT_ONCE: EveryCore = EveryCore {

@@ -3,15 +3,15 @@
 use super::access::{existing, foresee, natural};
 use super::request::Request;
 use super::{Outcome, links};
-use crate::error::CommandError;
 use crate::framework::Exec;
 use crate::framework::blocking::{Timeout, Wait, until_of_milliseconds};
 use crate::framework::further::Outlook;
 use crate::framework::words::is;
-use crate::state::search::Held;
-use crate::state::search::series::{RESULT_BYTES, RowWriter, Rows, fit};
 use keyspace::ValueType;
 use resp::{Args, Reply};
+use state::error::CommandError;
+use state::searches::Held;
+use state::searches::series::{RESULT_BYTES, RowWriter, Rows, fit};
 use timeseries::{Range, Sample, Series};
 
 /// The most keys of TS.NRANGE.

@@ -2,11 +2,11 @@
 
 use super::Outcome;
 use super::access::{natural, unparsed};
-use crate::error::CommandError;
 use crate::framework::words::is;
-use crate::state::search::series::{Selection, Shown, Wanted};
 use datatypes::sorted_set::parse_score;
 use resp::Args;
+use state::error::CommandError;
+use state::searches::series::{Selection, Shown, Wanted};
 use timeseries::{Aggregation, Aggregator, Buckets, Filter, LATEST_TIME, Range, Reducer, Stamp};
 
 /// The most aggregators of one series, and the most words of a filter or a list of labels.

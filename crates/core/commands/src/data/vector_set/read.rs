@@ -2,11 +2,11 @@
 
 use super::similar::write_similar;
 use super::{COUNT_MAX, Outcome, as_set, is, set_of, write_double, write_optional};
-use crate::error::{CommandError, VectorError};
 use crate::framework::Exec;
 use crate::framework::limits::longest_reply;
 use datatypes::extension::ExtensionRef;
 use resp::{Args, Reply, parse_integer};
+use state::error::{CommandError, VectorError};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use vectors::set::{Item, VectorSet};

@@ -2,10 +2,10 @@
 
 use super::{COUNT_MAX, EF_RANGE, Outcome};
 use super::{check_finite, is, number_in, parse_vector, set_of, write_double, write_optional};
-use crate::error::{CommandError, VectorError};
 use crate::framework::Exec;
 use datatypes::sorted_set::parse_score;
 use resp::{Args, Reply};
+use state::error::{CommandError, VectorError};
 use vectors::filter::Filter;
 use vectors::set::{Item, Query, Shape, Similar};
 

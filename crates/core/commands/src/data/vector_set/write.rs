@@ -1,12 +1,12 @@
 //! The commands that change a vector set.
 
 use super::{EF_RANGE, Outcome, check_finite, is, number_in, parse_vector};
-use crate::error::{CommandError, VectorError};
 use crate::framework::patch::Call;
 use crate::framework::{Event, Exec};
 use datatypes::extension::{Extension, Undo, Value};
 use keyspace::ValueRef;
 use resp::{Args, Reply};
+use state::error::{CommandError, VectorError};
 use vectors::set::{M_RANGE, PROJECTION_MAX, Quantization, Shape, VectorSet};
 
 /// The most numbers in the matrix of a projection that a client asks for. Each VADD and VSIM multiplies by all of them.

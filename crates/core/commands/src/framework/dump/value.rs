@@ -59,7 +59,7 @@ pub fn limits(types: &TypeLimits, config: &Config) -> Limits {
 }
 
 /// Returns the limits for a payload of this session. What a primary or the journal sends was accepted before.
-pub fn limits_for(session: &crate::state::Session, types: &TypeLimits, config: &Config) -> Limits {
+pub fn limits_for(session: &state::clients::Session, types: &TypeLimits, config: &Config) -> Limits {
     match session.stream {
         Some(_) => {
             Limits { string_bytes: usize::MAX / 2, checksum_is_optional: true, ..limits(types, config) }

@@ -193,5 +193,5 @@ fn words(command: &Call) -> Vec<&[u8]> {
 }
 
 fn failure(error: io::Error) -> String {
-    format!("the connection fails: {}", commands::reason(&error))
+    format!("the connection fails: {}", state::error::reason(&error))
 }

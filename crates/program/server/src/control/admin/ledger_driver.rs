@@ -8,11 +8,11 @@
 use crate::control::storage::places::beside_nodes_conf;
 use crate::messages::ToBus;
 use cluster::NodeId;
-use commands::reason;
 use config::Config;
 use ledger::{Book, Damaged, Ledger, Message};
 use runtime::control::{Ctx, read_file, replace_secret_file, unless_missing};
 use runtime::mailbox::Sender;
+use state::error::reason;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;

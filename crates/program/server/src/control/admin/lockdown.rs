@@ -7,12 +7,13 @@ use crate::messages::{Membership, ToAdmin, ToBus};
 use acl::lockdown::{ASK_AGAIN, Lockdown, Origin, Reaction, Verdict};
 use cluster::NodeId;
 use commands::exec::ControlAction;
-use commands::facts::NodeFacts;
-use commands::{CommandError, Table, acl_catalog};
+use commands::{Table, acl_catalog};
 use config::Config;
 use node::ControlRequest;
 use runtime::control::{Ctx, read_file, remove_file, replace_secret_file, unless_missing};
 use runtime::mailbox::Sender;
+use state::error::CommandError;
+use state::facts::NodeFacts;
 use std::path::PathBuf;
 
 /// How many requests may wait until the node has heard its cluster. Further ones get an error.

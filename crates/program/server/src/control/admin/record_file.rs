@@ -1,10 +1,10 @@
 //! The file of a [`Record`], beside nodes.conf.
 
 use crate::control::storage::places::beside_nodes_conf;
-use commands::reason;
 use config::Config;
 use ledger::Record;
 use runtime::control::{Ctx, read_file, replace_secret_file, unless_missing};
+use state::error::reason;
 use std::path::PathBuf;
 
 /// Does the I/O of one record.

@@ -3,11 +3,11 @@
 use super::Driver;
 use crate::messages::{FromImport, Inbound, ToHub};
 use cluster::RoutingMap;
-use commands::CommandError;
 use commands::exec::ImportOrder;
 use migration::{Job, Operation};
 use node::{ConnId, FromControl};
 use resp::Reply;
+use state::error::CommandError;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -10,10 +10,9 @@
 //! The bus never waits for a core, since heartbeats must go on. What a core has no room for is kept here, up to a limit.
 
 use crate::messages::Inbound;
-use commands::Published;
-use commands::subscribers::{Audience, Push};
 use node::FromControl;
 use runtime::mailbox::{Refused, Sender};
+use state::pushes::subscribers::{Audience, Published, Push};
 use std::collections::VecDeque;
 use std::sync::Arc;
 

@@ -10,8 +10,8 @@
 //! 3. Scripts that keep the queue long wait until it is short, or the other publishers would never get a turn.
 
 use cluster::codec::HEADER_LEN;
-use commands::Published;
 use node::BusLoad;
+use state::pushes::subscribers::Published;
 use std::collections::VecDeque;
 
 /// Rule 1: bytes on a link from which on publications wait, unless half of `cluster-link-sendbuf-limit` is less.

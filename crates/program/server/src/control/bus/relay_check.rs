@@ -9,12 +9,12 @@
 use crate::control::dial::{Dialer, Exchange, address_of};
 use crate::encryption::Tls;
 use cluster::PlainRoute;
-use commands::CommandError;
-use commands::health::Health;
 use config::Config;
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use peer_client::{Client, Patience, Purpose, login_of_node};
 use runtime::control::{Ctx, Task};
+use state::error::CommandError;
+use state::health::Health;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

@@ -20,11 +20,12 @@ use super::holds::Question;
 use super::membership::membership_of;
 use crate::messages::{ForExports, Inbound};
 use commands::exec::{ExportOrder, ToCount};
-use commands::{ClusterExec, CommandError, Run, Table};
+use commands::{ClusterExec, Run, Table};
 use node::{ConnId, ControlRequest, FromControl};
 use resp::Reply;
 use runtime::mailbox::Refused;
 use slot::SlotSet;
+use state::error::CommandError;
 use std::collections::VecDeque;
 
 /// Requests that are not answered yet.

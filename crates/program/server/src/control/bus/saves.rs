@@ -17,12 +17,12 @@
 
 use super::Driver;
 use crate::messages::ToBus;
-use commands::CommandError;
-use commands::health::FileSigns;
 use runtime::control::{
     DataFile, Durability, SYNCED, is_forbidden, read_file, remove_file, replace_reserved_file, sync_name,
     unless_missing,
 };
+use state::error::CommandError;
+use state::health::FileSigns;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

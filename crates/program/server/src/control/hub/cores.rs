@@ -2,10 +2,10 @@
 
 use super::env::{Env, Peer, Peers};
 use crate::control::replication::Replication;
-use commands::facts::ReplicationFacts;
 use node::{Cut, Errand, FromControl, Ran, WritesHeld};
 use resp::OwnedBatch;
 use slot::SlotSet;
+use state::replication::ReplicationFacts;
 use std::cell::RefCell;
 use std::collections::HashMap;
 use std::rc::Rc;

@@ -1,7 +1,7 @@
 //! Shows the [`DiskJudge`] the signs of the disk, and tells the node and the log its judgement.
 
 use super::Hub;
-use commands::health::DiskJudge;
+use state::health::DiskJudge;
 
 /// The log repeats a trouble after so many milliseconds.
 const REPEAT_MS: u64 = 60_000;

@@ -6,10 +6,10 @@ use crate::control::export::FLUSHED;
 use crate::control::replication::{Attach, Handover};
 use crate::control::storage::Stored;
 use crate::messages::ToBus;
-use commands::CommandError;
 use commands::debug::Loads;
 use runtime::control::Ctx;
 use runtime::mailbox::{Notify, Receiver, Refused, Sender, mailbox};
+use state::error::CommandError;
 use std::cell::Cell;
 use std::rc::Rc;
 

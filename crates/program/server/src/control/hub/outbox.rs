@@ -3,11 +3,11 @@
 use super::signal::Signal;
 use crate::core::Sleepers;
 use crate::messages::{Inbound, leave_figures};
-use commands::CommandError;
 use node::{ConnId, Errand, FromControl};
 use resp::Reply;
 use runtime::control::Ctx;
 use runtime::mailbox::{Refused, Sender};
+use state::error::CommandError;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;

@@ -3,10 +3,11 @@
 use super::Hub;
 use super::operations::Operation;
 use super::outbox::Answer;
-use commands::{CommandError, ReplicationAction, ReplicationExec, Run, Table};
+use commands::{ReplicationAction, ReplicationExec, Run, Table};
 use node::{ControlRequest, FromControl};
 use replication::Wait;
 use resp::Reply;
+use state::error::CommandError;
 use std::rc::Rc;
 
 impl Hub {

@@ -12,8 +12,8 @@ use super::holds::HeldFor;
 use super::outbox::Answer;
 use crate::control::storage::Stored;
 use crate::messages::{ToAdmin, ToBus};
-use commands::CommandError;
 use commands::debug::Loads;
+use state::error::CommandError;
 use std::rc::Rc;
 
 impl Hub {

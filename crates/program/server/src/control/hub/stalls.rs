@@ -2,9 +2,9 @@
 
 use super::Hub;
 use super::watchdog::{News, Sighting, Watchdog};
-use commands::facts::{LinkState, ReplicationFacts};
-use commands::statistics::JobKind;
 use migration::{Job, State};
+use state::replication::{LinkState, ReplicationFacts};
+use state::statistics::JobKind;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 impl Hub {

@@ -2,7 +2,7 @@
 //!
 //! A stalled job is only reported. Its cause may be outside of the node, as a slow disk or replica is, and may end.
 
-use commands::statistics::JobKind;
+use state::statistics::JobKind;
 use std::collections::BTreeMap;
 
 /// A job is stalled after so many milliseconds without progress.

@@ -29,13 +29,15 @@ use super::stream::Stream;
 use crate::messages::{FromImport, ToBus};
 use apply::applier::Applier;
 use cluster::{ImportError, Takeover};
-use commands::facts::LinkClient;
-use commands::{CommandError, Session};
+use commands::revocation::is_revoked;
 use config::Id;
 use migration::{CANCELLED, Job, Operation, SlotRanges, State, Step};
 use node::Ran;
 use runtime::clock::unix_ms;
 use slot::SlotSet;
+use state::clients::Session;
+use state::error::CommandError;
+use state::replication::LinkClient;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -254,7 +256,7 @@ impl Imports {
     /// Ends the imports whose users have lost the right to them, unless they are taking their slots.
     pub fn end_revoked_links(&self) {
         let config = self.env.config();
-        for open in self.open.borrow().values().filter(|open| open.link.is_revoked(config.users())) {
+        for open in self.open.borrow().values().filter(|open| is_revoked(&open.link, config.users())) {
             open.fail(&format!("The link of the source is closed: {REVOKED}"));
         }
     }

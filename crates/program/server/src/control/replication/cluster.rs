@@ -13,10 +13,10 @@ use super::Replication;
 use crate::control::hub::operations::Operation;
 use crate::messages::{ForCluster, ToBus};
 use cluster::{HistoryId, NodeId, Position, SlotState};
-use commands::facts::LinkState;
 use replication::ReplicationId;
 use resp::{Args, parse_integer};
 use slot::Slot;
+use state::replication::LinkState;
 use std::rc::Rc;
 
 impl Replication {

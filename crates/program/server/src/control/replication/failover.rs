@@ -17,8 +17,8 @@ use super::{Attach, Replica, Replication};
 use crate::control::hub::holds::HeldFor;
 use crate::control::hub::operations::Operation;
 use crate::control::hub::outbox::Client;
-use commands::facts::{FailoverState, LinkState};
 use replication::GET_ACK;
+use state::replication::{FailoverState, LinkState};
 use std::rc::Rc;
 
 /// The arguments of FAILOVER.

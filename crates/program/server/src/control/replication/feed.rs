@@ -17,8 +17,7 @@ use crate::control::snapshot::Item;
 use crate::control::stream::{Outlet, ReadHalf, Stream, WriteHalf};
 use crate::messages::ToHub;
 use apply::foreign::{Admission, Filter, Lack};
-use commands::facts::{LinkClient, Traffic};
-use commands::{CommandError, Session};
+use commands::revocation::is_revoked;
 use config::Id;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use node::FromControl;
@@ -26,6 +25,9 @@ use node::SNAPSHOT_AHEAD;
 use replication::{Feeder, FullSyncNeeded, Hold, Intake, OutputLimit, PING, ReplicaFacts, ReplicaStage};
 use resp::{Args, write_command};
 use runtime::control::Task;
+use state::clients::Session;
+use state::error::CommandError;
+use state::replication::{LinkClient, Traffic};
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -248,7 +250,7 @@ impl Replication {
             Ok(stream) => stream,
             Err(error) => return tracing::warn!("A replica's connection cannot be used: {error}"),
         };
-        if attach.client.is_revoked(self.env.config().users()) {
+        if is_revoked(&attach.client, self.env.config().users()) {
             return tracing::warn!("A replica was turned away: {}", super::REVOKED);
         }
         let now_ms = runtime::clock::unix_ms();

@@ -10,12 +10,12 @@ use crate::control::snapshot::spool::{unnamed_file, write_items};
 use crate::control::snapshot::{Item, Plan, Purpose, Way};
 use crate::control::storage::saved_rdb_formats;
 use apply::FileWriter;
-use commands::facts::LinkState;
 use config::Id;
 use node::SnapshotFormat;
 use rdb::file::{FIELD_EXPIRY, PRODUCERS};
 use replication::ReplicaStage;
 use runtime::mailbox::{Notify, Receiver, mailbox};
+use state::replication::LinkState;
 use std::rc::Rc;
 use std::sync::Arc;
 

@@ -54,9 +54,10 @@ use super::snapshot::Snapshots;
 use super::storage::{Loading, Storage};
 use crate::messages::ToHub;
 use apply::foreign::Stops;
-use commands::facts::{FailoverState, LinkClient, LinkState, PrimaryFacts, ReplicaRow, ReplicationFacts};
+use commands::revocation::is_revoked;
 use replication::{ReplicaStage, Throttle, Waits};
 use runtime::mailbox::Sender;
+use state::replication::{FailoverState, LinkClient, LinkState, PrimaryFacts, ReplicaRow, ReplicationFacts};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
@@ -233,7 +234,7 @@ impl Replication {
     pub fn end_revoked_links(&self) {
         let config = self.env.config();
         let revoked =
-            |(key, replica): (&u64, &Replica)| replica.client.is_revoked(config.users()).then_some(*key);
+            |(key, replica): (&u64, &Replica)| is_revoked(&replica.client, config.users()).then_some(*key);
         let ended: Vec<u64> = self.downstream.borrow().replicas.iter().filter_map(revoked).collect();
         ended.into_iter().for_each(|replica| self.replica_ended(replica, REVOKED));
     }

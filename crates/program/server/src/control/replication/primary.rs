@@ -4,10 +4,10 @@ use super::Replication;
 use super::sync_commit::SyncLink;
 use crate::control::stream::Stream;
 use apply::applier::Applier;
-use commands::facts::{LinkClient, LinkState, PrimaryFacts};
 use replication::Product;
 use runtime::control::Task;
 use runtime::mailbox::Sender;
+use state::replication::{LinkClient, LinkState, PrimaryFacts};
 use std::cell::Cell;
 use std::collections::VecDeque;
 

@@ -14,9 +14,9 @@ use super::standing::{OwnHistory, Standing};
 use crate::control::hub::holds::HeldFor;
 use crate::messages::{ToAdmin, ToBus};
 use apply::load::Facts;
-use commands::CommandError;
 use replication::ReplicationId;
 use runtime::clock::unix_ms;
+use state::error::CommandError;
 use std::rc::Rc;
 
 impl Replication {

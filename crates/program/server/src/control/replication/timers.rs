@@ -1,6 +1,6 @@
 //! Decides when replicas get a ping, and when the log ends for lack of replicas. Times are unix milliseconds.
 
-use commands::facts::Traffic;
+use state::replication::Traffic;
 
 /// The timers of replication.
 #[derive(Default)]

@@ -2,10 +2,10 @@
 
 use super::{Downstream, Replication};
 use crate::control::hub::outbox::{Answer, Client};
-use commands::CommandError;
 use node::FromControl;
 use replication::{GET_ACK, Wait, Waits};
 use resp::{Protocol, Reply};
+use state::error::CommandError;
 use std::rc::Rc;
 use std::time::Duration;
 

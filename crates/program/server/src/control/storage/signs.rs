@@ -1,8 +1,8 @@
 //! What storage tells the judge of the disk, and what it needs of the judgement.
 
 use super::Storage;
-use commands::facts::DiskFault;
-use commands::health::{DiskSigns, DiskTrouble, FileSigns};
+use state::facts::DiskFault;
+use state::health::{DiskSigns, DiskTrouble, FileSigns};
 
 impl Storage {
     /// Returns the present signs of the disk.

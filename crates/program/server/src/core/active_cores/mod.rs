@@ -15,13 +15,13 @@ mod load;
 mod meter;
 mod trial;
 
-use commands::CoreChoice;
 use controller::{Controller, Decision, Sample};
 use load::Load;
 use meter::{Counts, Meter, Reading};
 use node::Core;
 use runtime::data::Io;
 use runtime::free_processors::FreeProcessors;
+use state::facts::CoreChoice;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};

@@ -7,11 +7,11 @@ use super::seconds;
 use crate::fleet::connection::Connection;
 use crate::fleet::host::Host;
 use crate::fleet::{SECOND_US, Summary};
-use commands::facts::Scale;
 use replication::sync::{CopyName, Lasts};
 use runtime::control::{Durability, read_file, replace_file};
 use runtime::simulated::{Crash, Ending, HostId, World};
 use slot::slot_of;
+use state::facts::Scale;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 

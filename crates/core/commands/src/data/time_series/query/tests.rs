@@ -1,9 +1,9 @@
 //! What dashboards ask, and what that may cost. `tests/tests/commands/series_queries.rs` has several cores and shards.
 
-use crate::state::search::series::Round;
-use crate::state::search::{Job, Query, Step, Task};
 use crate::testing::{TestNode, check};
 use resp::OwnedBatch;
+use state::searches::series::Round;
+use state::searches::{Job, Query, Step, Task};
 use std::sync::Arc;
 
 const TOO_LARGE: &str = "-ERR TSDB: the result would take more than 512 MB";

@@ -3,9 +3,9 @@
 //! A primary that is flushed makes an entry with its slots. When those of one minute cover all slots, the definitions from before
 //! the first of them are deleted, and so are these entries. Each primary comes to the same deletions.
 
-use commands::indexing::Kind;
 use ledger::{Entry, Ledger};
 use slot::{SlotRange, SlotSet};
+use state::searches::Kind;
 use std::sync::Arc;
 
 /// The kind of the entries. The name is the first slot, and the words are the ranges.

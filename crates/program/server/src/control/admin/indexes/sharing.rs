@@ -13,9 +13,9 @@
 use super::flushes;
 use crate::messages::Membership;
 use cluster::NodeId;
-use commands::indexing::{Catalog, Changes, Kind, Meaning, Thing};
 use ledger::{Book, Contents, Entry, Exchange, Ledger, Message};
 use resp::OwnedBatch;
+use state::searches::{Catalog, Changes, Kind, Meaning, Thing};
 use std::collections::VecDeque;
 use std::sync::Arc;
 

@@ -9,9 +9,9 @@
 //! 5. A replica's stream may be ahead of its ledger. So after a promotion, the entries that it had change nothing until the other nodes
 //!    agree with the ledger, or [`DOUBT_S`] have passed.
 
-use commands::functions::{Changes, Library};
 use ledger::{Entry, Ledger};
 use resp::OwnedBatch;
+use state::scripting::functions::{Changes, Library};
 use std::sync::Arc;
 
 /// The kind of the entries of libraries. Their only word is the code.

@@ -7,9 +7,9 @@
 use super::{Replication, named};
 use canary::{Bug, is_planted};
 use cluster::SyncRole;
-use commands::facts::LinkState;
 use replication::sync::{CopyFacts, Term};
 use runtime::clock::boot_us;
+use state::replication::LinkState;
 use std::rc::Rc;
 use std::time::Duration;
 

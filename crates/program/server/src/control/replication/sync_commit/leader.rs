@@ -14,11 +14,11 @@
 use super::Replication;
 use crate::control::hub::operations::Operation;
 use cluster::{Member, NodeId};
-use commands::health::DiskTrouble;
 use futures_lite::future::or;
 use replication::sync::{CopyFacts, InSync, Term};
 use replication::{Feeder, Hold, ReplicaStage};
 use runtime::clock::boot_us;
+use state::health::DiskTrouble;
 use std::rc::Rc;
 use std::time::Duration;
 

@@ -15,11 +15,11 @@ pub use follower::SyncLink;
 use super::Replication;
 use crate::messages::ToBus;
 use cluster::{Progress, SyncOrders, SyncReport, SyncRole};
-use commands::facts::SyncFacts;
-use commands::health::DiskTrouble;
 use replication::sync::{self, Grant, Periods, Stage};
 use runtime::clock::boot_us;
 use runtime::control::Task;
+use state::health::DiskTrouble;
+use state::replication::SyncFacts;
 use std::cell::Ref;
 use std::rc::Rc;
 

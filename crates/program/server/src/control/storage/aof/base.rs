@@ -11,11 +11,11 @@ use crate::control::storage::places::{in_directory, path};
 use crate::control::storage::rdb::dump_path;
 use crate::control::storage::temporary;
 use aof::Manifest;
-use commands::facts::REDIS_VERSION;
 use config::Config;
 use rdb::file::{FileWriter, Origin};
 use replication::ReplicationId;
 use runtime::control::{DataFile, copy_file, file_length, is_same_file, lacks_room, link_file, remove_file};
+use state::facts::REDIS_VERSION;
 use std::io;
 use std::path::{Path, PathBuf};
 

@@ -2,10 +2,10 @@
 
 use super::files::{AofFiles, Failure};
 use aof::{Batch, Record, WritePace};
-use commands::LatencyEvent;
-use commands::facts::NodeFacts;
 use runtime::clock::{mono_us, unix_ms};
 use runtime::control::remove_file;
+use state::facts::NodeFacts;
+use state::statistics::LatencyEvent;
 use std::io;
 
 /// The result of writing a batch.

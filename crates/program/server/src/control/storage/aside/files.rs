@@ -15,13 +15,13 @@ use super::retention;
 use crate::control::storage::aof::files::{aof_directory, find_manifest};
 use crate::control::storage::places::{in_directory, path};
 use crate::control::storage::rdb::dump_path;
-use commands::facts::AsideSet;
 use config::Config;
 use runtime::clock::unix_ms;
 use runtime::control::{
     DataFile, file_length, free_bytes, link_file, list_files, make_directory, remove_directory, remove_file,
     sync_name, unless_missing,
 };
+use state::facts::AsideSet;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};

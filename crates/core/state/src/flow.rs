@@ -1,0 +1,3 @@
+//! What the flow control of all cores shares.
+
+pub mod budget;
