@@ -160,6 +160,7 @@ MANIFEST := $(or $(wildcard crates/*/$(CRATE)/Cargo.toml),$(if $(CRATE),$(error 
 TESTS := $(if $(CRATE),--manifest-path $(MANIFEST) --tests,--workspace --exclude ringslot-sim $(if $(SUITE),--test suites,--tests))
 FILTERS := $(if $(SUITE),$(addsuffix ::$(ONLY),$(SUITE)),$(ONLY))
 IS_PART := $(CRATE)$(SUITE)$(ONLY)
+LONG_TESTS := $(shell grep -v "^[\#]" tests/long.txt)
 # Ignored tests that have a target or a command of their own.
 ELSEWHERE := --skip moments::every_cell --skip rolling_upgrade:: --skip samples:: --skip recorded:: --skip speed_compared_with_redis
 
@@ -177,7 +178,7 @@ endif
 .PHONY: help
 help: ## List the targets
 	@echo "Targets (variables in brackets):"
-	sed -nE 's/^([a-z-]+):.*## (.*)/  \1\t\2/p' Makefile | expand -t 16
+	sed -nE 's/^([a-z-]+):.*## (.*)/  \1\t\2/p' Makefile | expand -t 20
 
 .PHONY: cluster
 cluster: build ## Start a local cluster in the foreground [NODES REPLICAS PORT PLAIN_PORT CORES DIR LOAD ADMIN_PORT]
@@ -232,7 +233,7 @@ docs: ## Build the manual as a site with search: target/site/book/index.html
 	echo "==> open $(SITE)/book/index.html"
 
 # These targets test the server that `test-build` has built, unless RINGSLOT_BIN names another.
-check test test-random test-programs test-epoll test-compressed test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
+check test test-long test-random test-programs test-epoll test-compressed test-peers test-moments test-stops test-failovers test-upgrade: export RINGSLOT_BIN ?= $(TARGET)/debug/ringslot
 
 # The server is built together with tests. Alone, it would get other features of some dependencies, and a second build.
 .PHONY: test-build
@@ -248,14 +249,15 @@ endif
 
 .PHONY: test
 test: test-build ## Run the quick tests that need nothing but the build [CRATE SUITE ONLY ENGINE]
-	@RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh $(TESTS) -- $(FILTERS)
+	@RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh $(TESTS) -- $(FILTERS) $(if $(IS_PART),,$(addprefix --skip ,$(LONG_TESTS)))
 	scripts/not-run.sh $(TESTS) -- $(FILTERS)
-	$(if $(CRATE)$(SUITE),,echo "==> not run: the seeds of the simulator, its planted bugs and the model checker: make test-long, or test-all")
+	$(if $(IS_PART),,echo "==> not run: tests/long.txt with the simulator and the model checker: make test-long or test-all")
 
 # With the tests of `config`, dependencies get the same features as in `make test`, and are not built again.
 .PHONY: test-long
-test-long: compiler $(if $(ONLY),,model) ## Run the seeds of the simulator, its planted bugs and the model checker [ONLY]
-	@scripts/run-tests.sh -p ringslot-sim -p ringslot-config --tests -- $(ONLY)
+test-long: compiler $(if $(ONLY),,test-build model) ## Run the tests of tests/long.txt, the seeds of the simulator, its planted bugs and the model checker [ONLY]
+	@$(if $(ONLY),,RINGSLOT_BUILD_ONLY=yes scripts/run-tests.sh $(TESTS) -- $(LONG_TESTS))
+	scripts/run-tests.sh -p ringslot-sim -p ringslot-config --tests -- $(ONLY)
 
 .PHONY: test-all
 test-all: test $(if $(CRATE)$(SUITE),,test-long) test-programs $(if $(IS_PART),,test-epoll test-compressed test-site $(if $(RINGSLOT_RDB_SAMPLES),test-samples))
