@@ -1,16 +1,15 @@
 //! Checks that the documentation describes the code as it is.
 //!
-//!     docs/internals/architecture.md   the table of crates equals their manifests; it has no cycles, and no row needs a later one
+//!     docs/internals/architecture.md   the table of crates equals their manifests
 //!                            the table of third-party crates equals all manifests
 //!     all pages              links lead to files, headings and names (`plan.rs::plan`) that exist
 //!                            no dates, and no words that tell history
 //!                            no command is called missing that docs/reference/commands.md lists as built
 //!     docs/README.md         names every page
 //!     test files             cargo builds and runs each of them
-//!     crates/core/commands        its folders import each other without a cycle, and never through the root of the crate
 //!
 //! The manifests are parsed as simple text, because they use a simple format. `compatibility.rs` compares the list of
-//! commands with the server.
+//! commands with the server, and `layers.rs` checks which code leans on which.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -24,16 +23,16 @@ struct Manifest {
     for_tests: BTreeSet<String>,
 }
 
-fn root() -> PathBuf {
+pub(super) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package is in the workspace").to_owned()
 }
 
-fn read(path: &Path) -> String {
+pub(super) fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
 /// Returns the path of each crate's Cargo.toml, by the name of its folder.
-fn crates() -> BTreeMap<String, PathBuf> {
+pub(super) fn crates() -> BTreeMap<String, PathBuf> {
     fs::read_dir(root().join("crates"))
         .expect("the workspace has crates")
         .flat_map(|layer| {
@@ -63,7 +62,7 @@ fn sections(text: &str) -> Vec<(String, Vec<String>)> {
 
 /// Returns the dependencies in a manifest, each with whether it is only for tests. Sections for one target
 /// (`target.'cfg(..)'.dependencies`) and for one dependency (`dependencies.name`) count as well.
-fn dependencies(text: &str) -> Vec<(String, bool)> {
+pub(super) fn dependencies(text: &str) -> Vec<(String, bool)> {
     let mut found = Vec::new();
     for (section, lines) in sections(text) {
         if section.starts_with("workspace") {
@@ -98,7 +97,7 @@ fn manifest(name: &str, ours: &BTreeSet<String>) -> Manifest {
 }
 
 /// Returns the rows of the table that begins with this heading, cell by cell.
-fn table(heading: &str) -> Vec<Vec<String>> {
+pub(super) fn table(heading: &str) -> Vec<Vec<String>> {
     let page = read(&root().join("docs/internals/architecture.md"));
     let mut lines = page.lines().skip_while(|line| !line.starts_with(heading));
     assert!(lines.next().is_some(), "the page has no table headed {heading}");
@@ -109,7 +108,7 @@ fn table(heading: &str) -> Vec<Vec<String>> {
 }
 
 /// Returns the names in a cell, which is like `a`, `b`, or - for none.
-fn names(cell: &str) -> BTreeSet<String> {
+pub(super) fn names(cell: &str) -> BTreeSet<String> {
     if cell == "-" {
         return BTreeSet::new();
     }
@@ -149,35 +148,6 @@ fn the_table_of_crates_is_what_the_manifests_say() {
     assert_eq!(rows.len(), ours.len(), "a crate has one row");
     for (name, row) in &rows {
         assert_eq!(row, &manifest(name, &ours), "{name}: the table (left), its manifest (right)");
-    }
-}
-
-/// Crates or folders, each with those that it needs.
-type Graph = BTreeMap<String, BTreeSet<String>>;
-
-/// Returns the part of a graph that lies on or between its cycles, which is empty if it has none.
-fn in_cycles(mut graph: Graph) -> Graph {
-    // What needs nothing, or is needed by nothing, is removed again and again.
-    loop {
-        let before = graph.clone();
-        graph.values_mut().for_each(|needs| needs.retain(|name| before.contains_key(name)));
-        graph.retain(|name, needs| !needs.is_empty() && before.values().any(|other| other.contains(name)));
-        if graph == before {
-            return graph;
-        }
-    }
-}
-
-#[test]
-fn the_graph_has_no_cycle_and_rows_lean_on_rows_above() {
-    let ours = crate_names();
-    let graph: Graph = ours.iter().map(|name| (name.clone(), manifest(name, &ours).ours)).collect();
-    assert_eq!(in_cycles(graph), Graph::new(), "there is a cycle among these crates");
-    let mut above = BTreeSet::new();
-    for (name, row) in rows() {
-        let below: Vec<&String> = row.ours.difference(&above).collect();
-        assert!(below.is_empty(), "{name} leans on {below:?}, whose rows are not above its own");
-        above.insert(name);
     }
 }
 
@@ -229,7 +199,7 @@ fn every_third_party_crate_has_its_reason_and_none_is_left_over() {
 }
 
 /// Returns the Rust files in and below a folder.
-fn rust_files(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn rust_files(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).into_iter().flatten() {
         let path = entry.expect("a directory can be read").path();
@@ -240,72 +210,6 @@ fn rust_files(folder: &Path) -> Vec<PathBuf> {
         }
     }
     found
-}
-
-/// Returns a source file without its lines of comment, and without the module of tests that closes it.
-fn product_code(source: &str) -> String {
-    let product = source.split("#[cfg(test)]\nmod tests {").next().expect("a split has a first part");
-    let lines: Vec<&str> = product.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-    lines.join("\n")
-}
-
-/// Returns the names in the root of its crate that some code reaches by `crate::` or `super::`, in imports and in other
-/// paths. `depth` is the number of `super::` that lead from the code to the root.
-fn names_from_root(code: &str, depth: usize) -> BTreeSet<String> {
-    let is_in_name = |letter: char| letter.is_alphanumeric() || "_*".contains(letter);
-    let first_name =
-        |path: &str| path.trim_start().chars().take_while(|letter| is_in_name(*letter)).collect();
-    let mut names = BTreeSet::<String>::new();
-    for start in ["crate::".to_owned(), "super::".repeat(depth)] {
-        for (at, _) in code.match_indices(&start) {
-            let path = &code[at + start.len()..];
-            names.insert(first_name(path));
-            // In `crate::{a::{b, c}, d}` a path begins after the first brace, and after each comma directly inside it.
-            let mut open = 0;
-            for (at, letter) in path.char_indices() {
-                open += i32::from(letter == '{') - i32::from(letter == '}');
-                match (open, letter) {
-                    (..=0, _) => break,
-                    (1, '{' | ',') => names.extend([first_name(&path[at + 1..])]),
-                    _ => {}
-                }
-            }
-        }
-    }
-    names.retain(|name| !name.is_empty());
-    names
-}
-
-#[test]
-fn the_folders_of_commands_import_each_other_without_a_cycle() {
-    /// The modules beside the folders: the root, and the nodes that tests run on.
-    const BESIDE: [&str; 3] = ["lib", "scenario", "testing"];
-    let source = root().join("crates/core/commands/src");
-    let mut graph = Graph::new();
-    let mut wrong = Vec::new();
-    for file in rust_files(&source) {
-        let module = file.strip_prefix(&source).expect("the file was found there").with_extension("");
-        let module: Vec<_> =
-            module.iter().map(|name| name.to_string_lossy()).filter(|name| name != "mod").collect();
-        let folder = module[0].to_string();
-        if BESIDE.contains(&folder.as_str()) || module.iter().any(|name| name == "tests") {
-            continue;
-        }
-        let code = product_code(&read(&file));
-        let mut needs = names_from_root(&code, module.len());
-        for name in needs.iter().filter(|name| !source.join(name).is_dir()) {
-            wrong.push(format!("{} takes {name} from the root, which hides its folder", file.display()));
-        }
-        // `catalog` defines this function, although the type is in `framework`.
-        if code.contains("Table::standard") {
-            needs.insert("catalog".to_owned());
-        }
-        needs.remove(&folder);
-        graph.entry(folder).or_default().extend(needs);
-    }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(graph["data"].contains("framework"), "the imports are found");
-    assert_eq!(in_cycles(graph), Graph::new(), "there is a cycle among these folders");
 }
 
 /// Returns the Rust files in and below a folder that have tests.
@@ -568,18 +472,4 @@ fn the_readers_of_this_test_are_not_fooled() {
         words("It is No\nlonger").contains(" no longer ") && !words("concurrently").contains(" currently ")
     );
     assert!(has_date("on 2024-12-31") && !has_date("1000-2000-30"));
-}
-
-#[test]
-fn imports_and_cycles_are_found() {
-    let set = |names: &str| names.split_whitespace().map(str::to_owned).collect::<BTreeSet<_>>();
-    let source = "use crate::a::{x, y};\nuse crate::{\n    b::{x, y},\n    C,\n};\nuse super::x;\nuse super::super::d;\n\
-                  use crate::*;\n/// [`crate::x`]\npub(crate) fn f(e: crate::e::X) {}\n\
-                  #[cfg(test)]\nmod tests {\n    use crate::x;\n}\n";
-    assert_eq!(names_from_root(&product_code(source), 2), set("a b C d e *"));
-    let graph =
-        |rows: &[(&str, &str)]| rows.iter().map(|(name, needs)| ((*name).to_owned(), set(needs))).collect();
-    assert_eq!(in_cycles(graph(&[("a", "b c"), ("b", "c"), ("c", "")])), Graph::new());
-    let cycle = in_cycles(graph(&[("a", "b"), ("b", "c"), ("c", "b d"), ("d", "")]));
-    assert_eq!(cycle, graph(&[("b", "c"), ("c", "b")]));
 }

@@ -2,5 +2,6 @@
 
 mod architecture;
 mod compatibility;
+mod layers;
 mod lists;
 mod manual;

@@ -17,7 +17,6 @@ mod held;
 mod hold;
 mod indexes;
 mod late_writes;
-mod layout;
 mod listeners;
 mod loading;
 mod moves;

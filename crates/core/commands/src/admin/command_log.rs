@@ -1,4 +1,4 @@
-//! COMMANDLOG and SLOWLOG, which shows the first of its three logs. The logs themselves are in `state/command_log.rs`.
+//! COMMANDLOG and SLOWLOG, which shows the first of its three logs. The logs themselves are in `state::statistics`.
 
 use crate::framework::Exec;
 use crate::framework::table::{Command, Flags, Handler, Run};

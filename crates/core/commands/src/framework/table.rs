@@ -2,7 +2,7 @@
 //!
 //! A row carries everything that COMMAND INFO answers and that `engine`, `node` and `apply` ask. The texts
 //! for people (summary, complexity, arguments) are in `spec/docs.rs`, so that the rows stay small. Flags and traits are in
-//! `spec/flags.rs`, key specifications in `spec/keys.rs`, and the look-up by name is in `lookup.rs`.
+//! `state::flags`, key specifications in `spec/keys.rs`, and the look-up by name is in `lookup.rs`.
 //!
 //! ```text
 //! Command::new("getdel", getdel).arity(2).keys(&[at(1, TAKES)]).flags(&[WRITE, FAST]).acl(STRING),
