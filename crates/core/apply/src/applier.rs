@@ -670,7 +670,7 @@ impl Applier {
             _ => return Place::Nowhere,
         }
         let mut slices = 0_u64;
-        let _ = row.for_each_key(args, |at| slices |= 1 << self.slices.of(slot::slot_of(args.get(at))));
+        row.for_each_slot(args, |slot| slices |= 1 << self.slices.of(slot));
         match slices.count_ones() > 1 && row.joined.is_some() && row.is_write() && row.has_whole_groups(args)
         {
             true => Place::Parts(row.key_range().step),

@@ -132,8 +132,8 @@ impl Engine {
 
     /// Sets whether commands that need memory wait for eviction.
     #[inline]
-    pub fn set_awaits_eviction(&mut self, awaits: bool) {
-        self.gates.awaits_eviction = awaits;
+    pub fn set_eviction_behind(&mut self, is_behind: bool) {
+        self.gates.is_eviction_behind = is_behind;
     }
 
     /// Sets how many bytes commands may reserve in this turn, if there is a `maxmemory`.

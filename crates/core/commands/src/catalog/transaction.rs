@@ -92,11 +92,11 @@ impl Queued for Transaction {
         match row.run {
             Run::Keys(_) if row.is_single_key(args) => first.into_iter().for_each(|slot| self.add_slot(slot)),
             Run::Keys(_) => {
-                let _ = row.for_each_key(args, |at| self.add_slot(slot::slot_of(args.get(at))));
+                row.for_each_slot(args, |slot| self.add_slot(slot));
             }
             // Without a key, nothing would keep EXEC from a core on which another script runs.
             Run::Script(_) if first.is_some() => {
-                let _ = row.for_each_key(args, |at| self.add_slot(slot::slot_of(args.get(at))));
+                row.for_each_slot(args, |slot| self.add_slot(slot));
                 self.open_scripts += usize::from(!is_confined);
                 self.elsewhere += usize::from(!is_confined);
                 self.needs_all_keys |= !is_confined;

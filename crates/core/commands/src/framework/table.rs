@@ -506,6 +506,12 @@ impl Command {
         step > 0 && (args.len() - usize::from(first)).is_multiple_of(usize::from(step))
     }
 
+    /// Calls `f` with the slot of each key. Keys that cannot be found are for the handler to refuse.
+    #[inline]
+    pub fn for_each_slot(&self, args: Args<'_>, mut f: impl FnMut(slot::Slot)) {
+        let _ = self.for_each_key(args, |at| f(slot::slot_of(args.get(at))));
+    }
+
     /// Calls `f` with the index of each argument that is a key, in order. The arity need not have been checked. Fails
     /// if the arguments do not tell where keys are; `f` may have been called before.
     #[inline]

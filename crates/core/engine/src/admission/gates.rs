@@ -170,7 +170,7 @@ pub struct Gates {
     /// So little memory is left that it depends on a command's size whether it is refused.
     pub is_nearly_full: bool,
     /// Eviction is behind, and this core has no key that it could evict now: commands that need memory wait.
-    pub awaits_eviction: bool,
+    pub is_eviction_behind: bool,
     /// Replies have overdrawn the buffer budget: commands wait that may make long ones, and cannot wait afterwards.
     pub overdrawn: Overdrawn,
     /// What is written could not be kept on the disk: no writes.
@@ -217,7 +217,7 @@ impl Gates {
     pub const OPEN: Gates = Gates {
         out_of_memory: false,
         is_nearly_full: false,
-        awaits_eviction: false,
+        is_eviction_behind: false,
         overdrawn: Overdrawn::No,
         disk: None,
         disk_stalls: false,

@@ -147,7 +147,7 @@ impl Engine {
             return false;
         };
         let is_meant = |slot: Slot| held.contains(slot) && Some(slot) != rights.named_slot;
-        let _ = row.for_each_key(args, |at| reaches |= is_meant(slot::slot_of(args.get(at))));
+        row.for_each_slot(args, |slot| reaches |= is_meant(slot));
         reaches || self.may_name_other_slots(row)
     }
 

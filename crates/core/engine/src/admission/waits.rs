@@ -64,7 +64,7 @@ impl Gates {
             || self.sync.lets_wait()
             || self.bus != BusLoad::KeepsUp
             || self.indexes != IndexGate::Open
-            || self.awaits_eviction
+            || self.is_eviction_behind
     }
 
     /// Returns a bit for each condition that holds, and at whose end the commands at the gates have to ask again.
@@ -78,7 +78,7 @@ impl Gates {
             self.bus == BusLoad::FarBehind,
             self.indexes >= IndexGate::Documents,
             self.indexes == IndexGate::Memory,
-            self.awaits_eviction,
+            self.is_eviction_behind,
             self.overdrawn >= Overdrawn::Large,
             self.overdrawn == Overdrawn::All,
             matches!(self.loading, Loading::Since(_)),
@@ -121,7 +121,7 @@ impl Engine {
             _ if gates.indexes != IndexGate::Open && self.waits_for_indexes(session, request) => {
                 WaitReason::Indexes
             }
-            _ if gates.awaits_eviction && self.waits_for_memory(session, request) => WaitReason::Eviction,
+            _ if gates.is_eviction_behind && self.waits_for_memory(session, request) => WaitReason::Eviction,
             _ if gates.overdrawn != Overdrawn::No && self.waits_for_room(session, request) => {
                 WaitReason::Buffers
             }
@@ -142,7 +142,7 @@ impl Engine {
                 if self.holds_reads() || row.may_write() && !self.calls_reader(row, args) =>
             {
                 changes |= self.may_name_other_slots(row);
-                let _ = row.for_each_key(args, |at| changes |= held.contains(slot::slot_of(args.get(at))));
+                row.for_each_slot(args, |slot| changes |= held.contains(slot));
             }
             _ => {}
         });

@@ -137,12 +137,12 @@ pub(crate) fn take_abandoned(
 pub(crate) fn abandoned_reads(
     closed: &[ConnId],
     connections: &Connections,
-    now_us: u64,
+    now_ms: u64,
     outbox: &mut Outbox,
 ) -> Vec<ConnId> {
     let is_stuck = |it: &Connection| {
         let waits = matches!(&it.whereabouts, Whereabouts::Deferred(deferred) if deferred.needs > 0);
-        waits && now_us.abs_diff(it.last_us) >= u64::from(GATE_TICKS) * TICK_MS * 1000
+        waits && now_ms.abs_diff(it.flow.deferred_ms) >= u64::from(GATE_TICKS) * TICK_MS
     };
     let stuck: Vec<_> = closed.iter().copied().filter(|conn| is_stuck(&connections[conn])).collect();
     log_dropped(stuck.len(), outbox);

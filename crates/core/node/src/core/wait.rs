@@ -169,8 +169,8 @@ impl Core {
     pub(crate) fn look_for_abandoned(&mut self) {
         let share = self.engine.config().maxclients() as usize / self.homes.holders().count_ones() as usize;
         let Some(closed) = self.lingering.abandoned(&self.connections, share) else { return };
-        let now_us = self.engine.now().unix_us;
-        let stuck = half_closed::abandoned_reads(&closed, &self.connections, now_us, &mut self.outbox);
+        let now_ms = self.engine.now().unix_ms();
+        let stuck = half_closed::abandoned_reads(&closed, &self.connections, now_ms, &mut self.outbox);
         self.end_clients(stuck);
         for core in 0..self.cores {
             match core == self.id {

@@ -46,7 +46,7 @@ impl HugeSlots {
 pub(crate) fn may_change(slots: &MarkedSlots, row: &Command, args: Args<'_>) -> bool {
     let mut is_marked = false;
     if row.may_write() {
-        let _ = row.for_each_key(args, |at| is_marked |= slots.has(Some(slot::slot_of(args.get(at)))));
+        row.for_each_slot(args, |slot| is_marked |= slots.has(Some(slot)));
     }
     is_marked
 }

@@ -400,7 +400,7 @@ impl Core {
         let found = self.engine.find(args);
         let Some((_, row @ Command { run: Run::Script(_), .. })) = found.row else { return false };
         let mut is_one_slot = true;
-        let _ = row.for_each_key(args, |at| is_one_slot &= Some(slot::slot_of(args.get(at))) == found.slot());
+        row.for_each_slot(args, |slot| is_one_slot &= Some(slot) == found.slot());
         is_one_slot
     }
 

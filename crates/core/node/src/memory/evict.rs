@@ -114,15 +114,14 @@ impl Room {
     const ACCEPT: Room = Room { writes: Writes::Run, freed: None };
     const REFUSE: Room = Room { writes: Writes::AreRefused, freed: None };
 
-    /// Returns the result of a core that cannot look for victims at present: it refuses writes if it has done so before.
-    fn as_before(engine: &Engine) -> Room {
-        if engine.gates().out_of_memory { Room::REFUSE } else { Room::ACCEPT }
+    /// Returns the result of a core that cannot look for victims at present: it refuses writes if it has done so `last` time.
+    fn as_before(last: Writes) -> Room {
+        if last == Writes::AreRefused { Room::REFUSE } else { Room::ACCEPT }
     }
 
-    /// Returns the result while all writes are held. If they have not run before, they wait until the core has looked for victims again.
-    fn after_hold(engine: &Engine) -> Room {
-        let have_run = !engine.gates().out_of_memory && !engine.gates().awaits_eviction;
-        Room { writes: if have_run { Writes::Run } else { Writes::Wait }, freed: None }
+    /// Returns the result while all writes are held. Unless they ran `last` time, they wait until the core has looked for victims again.
+    fn after_hold(last: Writes) -> Room {
+        Room { writes: if last == Writes::Run { Writes::Run } else { Writes::Wait }, freed: None }
     }
 }
 
@@ -138,6 +137,9 @@ pub(crate) struct Eviction {
     unused: i64,
     /// For how many more seconds the size of the process says nothing about the keys.
     after_buffers_s: u8,
+    /// The last result of [`Eviction::make_room`], and the policy that it was for.
+    last: Writes,
+    policy: Option<Victims>,
     /// Whether this core had no key that could go when it looked last.
     has_no_victims: bool,
     /// The merit of this core's best victims, and how many bytes its keys used when it has looked at them.
@@ -176,7 +178,7 @@ fn share(excess: i64, limit: i64, used: i64, cores: u32) -> i64 {
 }
 
 /// Returns by how many bytes a node may grow while eviction is put off.
-fn leeway(limit: i64) -> i64 {
+pub(super) fn leeway(limit: i64) -> i64 {
     (limit / LEEWAY).max(LEEWAY_BYTES)
 }
 
@@ -319,7 +321,16 @@ impl Eviction {
     }
 
     /// Evicts keys if the node is above `maxmemory`.
-    pub(crate) fn make_room(&mut self, mut step: Step<'_>) -> Room {
+    pub(crate) fn make_room(&mut self, step: Step<'_>) -> Room {
+        let policy = step.engine.settings().victims;
+        // Another policy has other victims. The other cores must not refuse writes before this one has looked again.
+        self.has_no_victims &= std::mem::replace(&mut self.policy, policy) == policy;
+        let room = self.find_room(step);
+        self.last = room.writes;
+        room
+    }
+
+    fn find_room(&mut self, mut step: Step<'_>) -> Room {
         let limit = step.engine.settings().maxmemory as i64;
         if step.engine.facts().replication.loading {
             self.handle_loading();
@@ -360,35 +371,48 @@ impl Eviction {
         room
     }
 
-    /// Evicts this core's part of `excess` bytes.
-    fn evict(&mut self, Step { engine, locks, used, others }: Step<'_>, excess: i64, limit: i64) -> Room {
+    /// Returns the keys that this core may evict for `excess` bytes, or the result of a core that evicts none at present.
+    fn victims(
+        &mut self,
+        Step { engine, locks, used, .. }: &Step<'_>,
+        excess: i64,
+        limit: i64,
+    ) -> Result<Victims, Room> {
         let replication = &engine.facts().replication;
         // With sync commit, a replica has to keep what it has acknowledged.
         let is_copy = engine.gates().sync == engine::SyncGate::Replica;
         if replication.is_replica && (is_copy || engine.config().replica_ignore_maxmemory()) {
-            return Room::ACCEPT;
+            return Err(Room::ACCEPT);
         }
         let awaits_dictionary = excess <= COPIES_AHEAD && engine.keyspace.is_filled_by_copies();
-        if engine.keyspace.may_compress_more() && (self.overrun(used, limit) <= 0 || awaits_dictionary) {
-            self.leave_to_others(used);
-            return Room::ACCEPT;
+        if engine.keyspace.may_compress_more() && (self.overrun(*used, limit) <= 0 || awaits_dictionary) {
+            self.leave_to_others(*used);
+            return Err(Room::ACCEPT);
         }
-        let Some(victims) = engine.settings().victims else { return Room::REFUSE };
+        let Some(victims) = engine.settings().victims else { return Err(Room::REFUSE) };
         if excess <= limit / keyspace::COPIES_LEEWAY && engine.keyspace.is_filled_by_copies() {
-            return Room::ACCEPT;
+            return Err(Room::ACCEPT);
         }
         if replication.loading {
-            return Room::ACCEPT;
+            return Err(Room::ACCEPT);
         }
         // While a script or a transaction runs, or writes are held, nothing may change.
         if engine.has_script() || locks.exclusive() {
-            return Room::as_before(engine);
+            return Err(Room::as_before(self.last));
         }
         if engine.gates().hold_writes() || engine.awaits_term() {
-            // The policy may have changed, and the other cores must not refuse writes before this one has looked again.
-            self.has_no_victims &= victims.only_volatile;
-            return Room::after_hold(engine);
+            return Err(Room::after_hold(self.last));
         }
+        Ok(victims)
+    }
+
+    /// Evicts this core's part of `excess` bytes.
+    fn evict(&mut self, step: Step<'_>, excess: i64, limit: i64) -> Room {
+        let victims = match self.victims(&step, excess, limit) {
+            Ok(victims) => victims,
+            Err(room) => return room,
+        };
+        let Step { engine, locks, used, others } = step;
         let (elsewhere, is_far) = (self.elsewhere, excess > limit / FAR_ABOVE);
         let (now_ms, before) = (engine.now().unix_ms(), engine.keyspace.used_memory());
         let of_indexes = engine.facts().indexes.memory() as i64;
@@ -405,7 +429,7 @@ impl Eviction {
         let is_parked = engine.keyspace.slices() == 0;
         if self.may_miss_victims && (overrun <= 0 || is_parked) {
             // The best victims may be between two cores, so eviction waits.
-            return Room::as_before(engine);
+            return Room::as_before(self.last);
         }
         if is_parked {
             // No write makes a parked core grow, so none waits here.

@@ -5,12 +5,9 @@
 //! connection's core.
 
 use crate::memory::Memory;
+use crate::memory::evict::leeway;
 use engine::{Engine, IndexGate, SyncGate};
 use state::searches::{Room, Usage};
-
-/// The leeway is one of so many parts of `maxmemory`, and so many bytes at least.
-const LEEWAY: i64 = 32;
-const LEEWAY_BYTES: i64 = 4 << 20;
 
 /// Watches the memory that indexes have not freed yet.
 #[derive(Debug, Default)]
@@ -22,7 +19,7 @@ pub(crate) struct Unfreed {
 impl Unfreed {
     /// Returns whether writers have to wait, if the node takes `unfreed` bytes beside those that are `used`.
     fn holds_writers(&mut self, unfreed: i64, used: i64, limit: i64) -> bool {
-        let (leeway, taken) = ((limit / LEEWAY).max(LEEWAY_BYTES), used + unfreed);
+        let (leeway, taken) = (leeway(limit), used + unfreed);
         self.least =
             (limit != 0 && unfreed > leeway).then(|| self.least.map_or(taken, |least| least.min(taken)));
         self.least.is_some_and(|least| taken - leeway > least.max(limit))

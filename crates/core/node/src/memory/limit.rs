@@ -153,7 +153,7 @@ impl Memory {
         self.tell_limit(engine);
         if engine.settings().maxmemory == 0
             && !engine.gates().out_of_memory
-            && !engine.gates().awaits_eviction
+            && !engine.gates().is_eviction_behind
             && !self.system_is_short
             && !self.eviction.is_evicting()
         {
@@ -174,7 +174,7 @@ impl Memory {
             self.waste.handle_vacated(vacated, self.used_by_node(engine), self.active_cores, engine);
         }
         engine.set_out_of_memory(self.system_is_short || room.writes == Writes::AreRefused);
-        engine.set_awaits_eviction(room.writes == Writes::Wait);
+        engine.set_eviction_behind(room.writes == Writes::Wait);
     }
 
     /// Tells the commands and the buffer budget what the keys leave of the limit.

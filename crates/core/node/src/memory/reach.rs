@@ -13,8 +13,9 @@ use slot::{Slot, SlotSet};
 const PATIENCE_MS: u64 = 2_000;
 
 /// What happens to commands that need memory.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Writes {
+    #[default]
     Run,
     Wait,
     AreRefused,

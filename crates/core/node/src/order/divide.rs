@@ -330,7 +330,7 @@ impl Core {
             return true;
         }
         let mut is_one_slot = true;
-        let _ = row.for_each_key(args, |at| is_one_slot &= slot::slot_of(args.get(at)) == first);
+        row.for_each_slot(args, |slot| is_one_slot &= slot == first);
         is_one_slot && self.engine.is_stable(first)
     }
 

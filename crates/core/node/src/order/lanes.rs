@@ -71,9 +71,9 @@ impl Running {
 }
 
 /// Calls `each` with the slot of each key of a command.
-fn for_each_slot(args: Args<'_>, mut each: impl FnMut(Slot)) {
+fn for_each_slot(args: Args<'_>, each: impl FnMut(Slot)) {
     if let Some((_, row)) = crate::table().find(args) {
-        let _ = row.for_each_key(args, |at| each(slot::slot_of(args.get(at))));
+        row.for_each_slot(args, each);
     }
 }
 

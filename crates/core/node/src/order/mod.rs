@@ -394,7 +394,7 @@ impl Core {
         }
         let row = commands.pieces[delayed.command].row();
         let mut slots = Vec::new();
-        let _ = row.for_each_key(args, |at| slots.push(slot::slot_of(args.get(at))));
+        row.for_each_slot(args, |slot| slots.push(slot));
         slots.sort_unstable();
         slots.dedup();
         let taker = self.names.draw();

@@ -33,8 +33,7 @@ impl LongWork {
     /// Notes whether a core has long work.
     pub fn set(&mut self, core: u8, has_work: bool, now_ms: u64) {
         if self.cores == 0 {
-            let left_ms = self.after.length_ms.saturating_sub(now_ms.abs_diff(self.after.since_ms));
-            self.since_ms = now_ms.saturating_sub(left_ms);
+            self.since_ms = now_ms.saturating_sub(self.after.left_ms(now_ms));
         }
         self.cores = self.cores & !(1 << core) | u64::from(has_work) << core;
         let length_ms = now_ms.abs_diff(self.since_ms).clamp(LEAST_AFTER_MS, MOST_AFTER_MS);

@@ -40,7 +40,11 @@ struct Period {
 }
 
 impl Period {
+    fn left_ms(self, now_ms: u64) -> u64 {
+        self.length_ms.saturating_sub(now_ms.abs_diff(self.since_ms))
+    }
+
     fn is_over(self, now_ms: u64) -> bool {
-        now_ms.abs_diff(self.since_ms) >= self.length_ms
+        self.left_ms(now_ms) == 0
     }
 }

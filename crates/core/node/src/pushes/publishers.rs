@@ -126,7 +126,7 @@ pub(crate) fn publishes_events(engine: &Engine) -> bool {
 fn for_each_slot(row: &Command, args: Args<'_>, f: &mut dyn FnMut(Option<Slot>)) {
     let uses_others = match row.run {
         Run::Keys(_) | Run::Script(_) => {
-            let _ = row.for_each_key(args, |at| f(Some(slot::slot_of(args.get(at)))));
+            row.for_each_slot(args, |slot| f(Some(slot)));
             row.first_key(args).is_none() || row.reach.is_some() || row.further.is_some()
         }
         Run::EveryCore(_) => row.categories.has(Categories::KEYSPACE) || row.asks.is_some(),

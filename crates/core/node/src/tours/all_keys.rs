@@ -142,7 +142,7 @@ impl Core {
             return false;
         };
         let mut cores = 0_u64;
-        let _ = row.for_each_key(args, |at| cores |= 1 << self.homes.of(slot::slot_of(args.get(at))));
+        row.for_each_slot(args, |slot| cores |= 1 << self.homes.of(slot));
         cores.count_ones() > 1 || self.engine.reaches_further(call, args)
     }
 

@@ -222,7 +222,7 @@ impl Parked {
     pub fn bring_short_forward(&mut self, queue: Queue, mut bytes: usize, has_left: impl Fn(&Batch) -> bool) {
         let mut short = self.take_if(queue, |batch| {
             let left = short_bytes(batch).and_then(|own| bytes.checked_sub(own));
-            bytes = left.unwrap_or(if has_left(batch) { 0 } else { bytes });
+            bytes = left.unwrap_or_else(|| if has_left(batch) { 0 } else { bytes });
             left.is_some()
         });
         short.append(&mut self.queues[queue as usize]);

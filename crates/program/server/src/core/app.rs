@@ -566,7 +566,7 @@ impl App {
     #[inline]
     fn idle_turn(&self, io: &mut dyn Io) -> Turn {
         let State { gather, held_replies, unconfirmed, .. } = &self.state;
-        let connections = || self.lines.connections() + self.lines.handshakes();
+        let connections = || self.lines.sockets();
         if let Some(requests) = gather.requests(io.now().mono_us, connections) {
             // What releases the replies that are held is a single event.
             if held_replies.count() == 0 && unconfirmed.is_empty() {

@@ -269,9 +269,9 @@ impl Lines {
         set_part(&self.lines[core].handshakes, &self.sums.handshakes, handshakes);
     }
 
-    /// Returns how many TLS handshakes all cores have under way.
-    pub fn handshakes(&self) -> u64 {
-        self.sums.handshakes.load(Ordering::Relaxed)
+    /// Returns the connections of all cores, together with their TLS handshakes that are under way.
+    pub fn sockets(&self) -> u64 {
+        self.connections() + self.sums.handshakes.load(Ordering::Relaxed)
     }
 
     /// Sets how many clients of a core have commands under way, less the commands that are held back there; `None` while the

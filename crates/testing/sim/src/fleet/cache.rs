@@ -24,10 +24,7 @@ const WRITERS: usize = 8;
 impl Fleet {
     /// Runs the load, and checks the node.
     pub(super) fn serve_as_cache(&mut self) -> Result<(), String> {
-        self.start(0);
-        let limit = self.used_memory()? + ROOM * VALUE;
-        let policy = ["allkeys-adaptive", "volatile-adaptive"][self.random(2) as usize];
-        self.expect_ok(0, &["CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", &limit.to_string()])?;
+        let (limit, _) = self.start_cache(ROOM * VALUE, &["allkeys-adaptive", "volatile-adaptive"])?;
         // With a hash tag, all hot keys are on one core.
         let (tag, value) = (["", "{tag}"][self.random(2) as usize], "x".repeat(VALUE));
         let mut client =
@@ -43,21 +40,18 @@ impl Fleet {
                 misses += usize::from(is_new && key.contains("hot"));
             }
         }
-        self.pass(1_000_000)?;
-        match self.used_memory()? {
-            used if used > limit + limit / 16 => return Err(format!("it uses {used} bytes of {limit}")),
-            _ if misses > HOT + HOT / 5 => return Err(format!("{HOT} hot keys were missed {misses} times")),
-            _ => {}
+        if misses > HOT + HOT / 5 {
+            return Err(format!("{HOT} hot keys were missed {misses} times"));
         }
-        self.compare_with_restart()
+        self.check_cache(limit)
     }
 
     /// Runs the second load, and checks the node.
     pub(super) fn evict_from_locked_slot(&mut self) -> Result<(), String> {
-        self.start(0);
-        let limit = self.used_memory()? + LARGE_ROOM * LARGE_VALUE;
-        let policy = ["allkeys-lru", "volatile-adaptive", "volatile-random"][self.random(3) as usize];
-        self.expect_ok(0, &["CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", &limit.to_string()])?;
+        let (limit, policy) = self.start_cache(
+            LARGE_ROOM * LARGE_VALUE,
+            &["allkeys-lru", "volatile-adaptive", "volatile-random"],
+        )?;
         let open = |_| Connection::open(&self.world, None, self.hosts[0].address()).ok_or("no connection");
         let mut clients = (0..WRITERS).map(open).collect::<Result<Vec<_>, _>>()?;
         for round in 0..3 * LARGE_ROOM / WRITERS {
@@ -77,15 +71,29 @@ impl Fleet {
                 }
             }
         }
-        self.pass(1_000_000)?;
-        match self.used_memory()? {
-            used if used > limit + limit / 16 => Err(format!("it uses {used} bytes of {limit}")),
-            _ => self.compare_with_restart(),
-        }
+        self.check_cache(limit)
     }
 
-    /// Checks that the AOF has the keys of the node.
-    fn compare_with_restart(&mut self) -> Result<(), String> {
+    /// Starts the node with room for so many bytes, and with one of the policies. Returns its limit and that policy.
+    fn start_cache(
+        &mut self,
+        room: usize,
+        policies: &[&'static str],
+    ) -> Result<(usize, &'static str), String> {
+        self.start(0);
+        let limit = self.used_memory()? + room;
+        let policy = policies[self.random(policies.len() as u64) as usize];
+        self.expect_ok(0, &["CONFIG", "SET", "maxmemory-policy", policy, "maxmemory", &limit.to_string()])?;
+        Ok((limit, policy))
+    }
+
+    /// Checks that the node keeps its limit, and that the AOF has the keys of the node.
+    fn check_cache(&mut self, limit: usize) -> Result<(), String> {
+        self.pass(1_000_000)?;
+        let used = self.used_memory()?;
+        if used > limit + limit / 16 {
+            return Err(format!("it uses {used} bytes of {limit}"));
+        }
         let before = self.ask(0, &["DEBUG", "DIGEST"])?;
         self.end_process(0, Crash::Killed);
         self.start(0);

@@ -21,7 +21,7 @@ impl App {
     pub(super) fn make_room_for_connection(&mut self, io: &mut dyn Io) {
         self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
         let most = u64::from(self.core.config().maxclients()) + BEYOND_MAXCLIENTS;
-        if self.lines.connections() + self.lines.handshakes() >= most {
+        if self.lines.sockets() >= most {
             self.handshakes.end_oldest(io);
         }
     }
