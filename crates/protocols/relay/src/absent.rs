@@ -4,7 +4,7 @@
 
 use crate::links::Links;
 use crate::side::Outbox;
-use crate::{Conn, Greeting, NOT_NOW, Output, Purpose, Route};
+use crate::{Conn, NOT_NOW, Output, Purpose, Route};
 use canary::{Bug, is_planted};
 
 /// For how long a count is of use, microseconds. The successor does not wait longer.
@@ -59,9 +59,9 @@ impl Absent {
         if links.route == Route::Here {
             out.push(Output::Absent(std::mem::take(&mut self.untold)));
         } else if let Some((link, _)) = links.take(now_us) {
-            let greeting = Greeting { node: Some(node), purpose: Purpose::Gone(self.untold) };
+            let greeting = Purpose::Gone(self.untold).greeting(node);
             self.told = Some((link, std::mem::take(&mut self.untold)));
-            out.push(Output::Send(link, greeting.encode(), false));
+            out.push(Output::Send(link, greeting, false));
         }
     }
 }

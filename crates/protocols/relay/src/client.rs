@@ -7,7 +7,7 @@
 
 use crate::frames::{Kind, Reader};
 use crate::side::{Outbox, Side};
-use crate::{Account, Conn, Greeting, KEPT, MOST_CARRIED, Output, Purpose, Route};
+use crate::{Account, Conn, KEPT, MOST_CARRIED, Output, Purpose, Route};
 use canary::{Bug, is_planted};
 use std::net::SocketAddr;
 
@@ -87,17 +87,11 @@ impl Client {
         }
     }
 
-    /// Asks the primary to take the client over a link. `node` is as in [`Greeting`].
-    pub fn greet(
-        &mut self,
-        (conn, source): (Conn, SocketAddr),
-        route: Route,
-        node: Option<&[u8]>,
-        out: &mut Outbox,
-    ) {
+    /// Asks the primary to take the client over a link. `node` is the id of this node.
+    pub fn greet(&mut self, (conn, source): (Conn, SocketAddr), route: Route, node: &[u8], out: &mut Outbox) {
         let (mut side, state) = (Side::new(conn), &self.account.state);
         let purpose = if self.account.is_new { Purpose::New(state) } else { Purpose::Carried(state) };
-        side.send(&mut Greeting { node, purpose }.encode(), false, out);
+        side.send(&mut purpose.greeting(node), false, out);
         let (reader, answer) = Default::default();
         (self.stage, self.link) =
             (Stage::Greeting, Some(Link { side, route, source, reader, answer, has_ended_sending: false }));

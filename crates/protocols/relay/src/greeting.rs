@@ -1,23 +1,19 @@
 //! The command with which a link begins.
 //!
 //! ```text
-//!     RELAY 1 state               a client
 //!     RELAY 2 state node NEW      a client that has just connected to this node
 //!     RELAY 2 state node CARRIED  a client that comes from a former primary
 //!     RELAY 2 count node GONE     so many subscribers of a former primary will not come
 //! ```
 //!
-//! States and frames are the same in both versions. A primary that knows only version 1 refuses the number of arguments.
+//! A primary also reads `RELAY 1 state` as a new client, because a node of release 0.9 sends that to check whether it can relay.
 
 use resp::Args;
-
-/// How the error of such a primary begins.
-pub(crate) const ONLY_VERSION_1: &str = "ERR wrong number of arguments";
 
 /// What a link is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose<'a> {
-    /// A new client with this state. In version 1, every client counts as new.
+    /// A new client with this state.
     New(&'a [u8]),
     /// A client with this state that a former primary has served.
     Carried(&'a [u8]),
@@ -46,10 +42,13 @@ impl<'a> Greeting<'a> {
         };
         Some(Greeting { node: args.try_get(3), purpose })
     }
+}
 
-    pub(crate) fn encode(self) -> Vec<u8> {
+impl Purpose<'_> {
+    /// Returns the command with which the node that has this id begins a link.
+    pub fn greeting(self, node: &[u8]) -> Vec<u8> {
         let digits;
-        let (state, word) = match self.purpose {
+        let (state, word) = match self {
             Purpose::New(state) => (state, "NEW"),
             Purpose::Carried(state) => (state, "CARRIED"),
             Purpose::Gone(count) => {
@@ -58,12 +57,7 @@ impl<'a> Greeting<'a> {
             }
         };
         let mut bytes = Vec::new();
-        match self.node {
-            Some(node) => {
-                resp::write_command(&mut bytes, [&b"RELAY"[..], b"2", state, node, word.as_bytes()])
-            }
-            None => resp::write_command(&mut bytes, [&b"RELAY"[..], b"1", state]),
-        }
+        resp::write_command(&mut bytes, [&b"RELAY"[..], b"2", state, node, word.as_bytes()]);
         bytes
     }
 }

@@ -15,8 +15,6 @@ const MOST_DIALS: usize = 32;
 /// The first pause after a failure, and the longest, microseconds.
 const PAUSES_US: (u64, u64) = (10_000, 200_000);
 const SPARE_US: u64 = 5_000_000;
-/// After this time, a primary that knew only version 1 of RELAY may have been upgraded.
-const OLD_US: u64 = 60_000_000;
 /// The least time between two warnings.
 const WARNING_US: u64 = 10_000_000;
 
@@ -31,7 +29,6 @@ pub(crate) struct Links {
     pub vacated: Vec<SocketAddr>,
     /// Rule 4.
     pub is_full: bool,
-    old_until_us: u64,
     dials: usize,
     pause_us: u64,
     paused_until_us: u64,
@@ -58,15 +55,6 @@ impl Links {
 
     pub fn note_accepted(&mut self) {
         (self.pause_us, self.paused_until_us, self.is_full) = (0, 0, false);
-    }
-
-    /// Notes that the primary knows only version 1 of RELAY.
-    pub fn note_old(&mut self, now_us: u64) {
-        self.old_until_us = now_us + OLD_US;
-    }
-
-    pub fn is_old(&self, now_us: u64) -> bool {
-        now_us < self.old_until_us
     }
 
     pub fn note_failure(&mut self, now_us: u64) {

@@ -3,7 +3,6 @@
 use crate::absent::Absent;
 use crate::client::{Client, Link, News, Stage};
 use crate::frames::{self, Kind};
-use crate::greeting::ONLY_VERSION_1;
 use crate::links::Links;
 use crate::side::{Outbox, Side};
 use crate::{Account, Conn, Failure, KEPT, NOT_NOW, Output, Route};
@@ -373,10 +372,6 @@ impl Relays {
                 self.watch_link(conn, now_us);
             }
             News::Refused(error) if error.starts_with(NOT_NOW) => self.try_again(conn, now_us),
-            News::Refused(error) if error.starts_with(ONLY_VERSION_1) => {
-                self.links.note_old(now_us);
-                self.try_again(conn, now_us);
-            }
             News::Refused(error) => self.refuse(conn, &error, now_us),
             News::Returned => {
                 self.set_deadline(conn, None);
@@ -472,8 +467,7 @@ impl Relays {
                 (Some(client), route) => {
                     let route = route.clone();
                     let Some(link) = self.links.take(now_us) else { break };
-                    let node = (!self.links.is_old(now_us)).then_some(&self.node[..]);
-                    client.greet(link, route, node, &mut self.out);
+                    client.greet(link, route, &self.node, &mut self.out);
                     self.owners.insert(link.0, conn);
                 }
             }

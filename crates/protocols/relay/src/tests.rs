@@ -244,7 +244,7 @@ fn a_former_primary_gives_back_all_that_still_comes() {
 }
 
 #[test]
-fn the_greetings_of_both_versions_are_read_and_written() {
+fn greetings_of_both_versions_are_read_and_those_of_version_2_are_written() {
     let named = |purpose| Some(Greeting { node: Some(b"n"), purpose });
     for (words, greeting) in [
         ("RELAY 1 s", Some(Greeting { node: None, purpose: Purpose::New(b"s") })),
@@ -259,19 +259,10 @@ fn the_greetings_of_both_versions_are_read_and_written() {
         let bytes = command(words);
         let length = resp::for_each_command(&bytes, |args, _| assert_eq!(Greeting::parse(args), greeting));
         assert_eq!(length, Ok(bytes.len()));
-        assert!(greeting.is_none_or(|greeting| greeting.encode() == bytes), "{words}");
+        if let Some(Greeting { node: Some(node), purpose }) = greeting {
+            assert_eq!(purpose.greeting(node), bytes, "{words}");
+        }
     }
-}
-
-#[test]
-fn a_primary_that_refuses_version_2_gets_version_1() {
-    let mut relays = greeting();
-    relays.handle_received(LINK, b"-ERR wrong number of arguments for 'relay' command\r\n", 0);
-    relays.handle_dialed(1, Ok(link(3)), 0);
-    assert_eq!(
-        turn(&mut relays, SECOND),
-        [Close(LINK), sent(3, b"*3\r\n$5\r\nRELAY\r\n$1\r\n1\r\n$1\r\ns\r\n")]
-    );
 }
 
 #[test]

@@ -401,8 +401,8 @@ impl Driver {
                 self.cluster.set_disk_blocked(self.facts.health.disk().must_hand_over);
                 self.cluster.handle_tick(now_ms);
                 self.part_links.handle_tick(|node| self.cluster.is_reachable(node));
-                let route = &self.cluster.routing_map().plain;
-                self.relay_check.handle_tick(&self.cx, route, &self.config, &self.tls, &self.facts.health);
+                let routing = &self.cluster.routing_map();
+                self.relay_check.handle_tick(&self.cx, routing, &self.config, &self.tls, &self.facts.health);
             }
             ToBus::Config(number, config) => {
                 // This comes first: the state machine relies on the protection that its settings name.

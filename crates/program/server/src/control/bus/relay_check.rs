@@ -8,7 +8,7 @@
 
 use crate::control::dial::{Dialer, Exchange, address_of};
 use crate::encryption::Tls;
-use cluster::PlainRoute;
+use cluster::{NodeId, PlainRoute, RoutingMap};
 use config::Config;
 use futures_lite::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use peer_client::{Client, Patience, Purpose, login_of_node};
@@ -25,8 +25,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The bytes that a reply may have.
 const MOST_BYTES: usize = 4096;
-/// RELAY in its first version, which every primary knows, for a new client on this machine.
-const GREETING: [&[u8]; 3] = [b"RELAY", b"1", b"*2\r\n$4\r\nflag\r\n$5\r\nlocal\r\n"];
+/// The state of a new client on this machine.
+const STATE: &[u8] = b"*2\r\n$4\r\nflag\r\n$5\r\nlocal\r\n";
 
 /// The last check, with the route and the configuration that it was for.
 #[derive(Default)]
@@ -41,11 +41,12 @@ impl RelayCheck {
     pub fn handle_tick(
         &mut self,
         cx: &Ctx,
-        route: &Option<PlainRoute>,
+        routing: &RoutingMap,
         config: &Arc<Config>,
         tls: &Arc<Tls>,
         health: &Arc<Health>,
     ) {
+        let route = &routing.plain;
         if self.route != *route {
             *self = RelayCheck { route: route.clone(), ..RelayCheck::default() };
             health.set_cannot_relay(false);
@@ -53,8 +54,8 @@ impl RelayCheck {
         let Some(PlainRoute::At(host, port)) = route else { return };
         if self.config.replace(Arc::clone(config)).is_none_or(|last| !Arc::ptr_eq(&last, config)) {
             let dialer = Dialer::new(Purpose::Relay, cx, config, tls);
-            let check =
-                Check { cx: cx.clone(), dialer, config: Arc::clone(config), host: host.clone(), port: *port };
+            let (myself, config) = (routing.nodes[0].id, Arc::clone(config));
+            let check = Check { cx: cx.clone(), dialer, config, myself, host: host.clone(), port: *port };
             self.task = Some(cx.spawn(check.run(Arc::clone(health))));
         }
     }
@@ -64,6 +65,7 @@ struct Check {
     cx: Ctx,
     dialer: Dialer,
     config: Arc<Config>,
+    myself: NodeId,
     host: String,
     port: u16,
 }
@@ -107,9 +109,7 @@ impl Check {
             exchange.client.log_in(&login);
             exchange.call(Client::poll_status).await?.map_err(io::Error::other)?;
         }
-        let mut greeting = Vec::new();
-        resp::write_command(&mut greeting, GREETING);
-        exchange.write(&greeting).await?;
+        exchange.write(&relay::Purpose::New(STATE).greeting(self.myself.as_bytes())).await?;
         // The answer is an error, or a frame with +OK.
         let mut line = Vec::new();
         BufReader::new(stream.take(MOST_BYTES as u64)).read_until(b'\n', &mut line).await?;
