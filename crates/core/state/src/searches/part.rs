@@ -6,10 +6,10 @@
 //! ```
 //!
 //! Version 2 has a `round`, by which rows are ranked first and loaded later. Anything else is sent in version 1, which gives whole
-//! rows. That also serves for each round of a node that lacks version 2, since whole rows answer all that a round asks.
+//! rows.
 //!
 //! TS._PART has the form of version 1, with a database in place of the fingerprint, and a command on time series. Its task `reduce` asks for
-//! groups in place of the rows of each series. A node that lacks this task is asked with `run`.
+//! groups in place of the rows of each series. A node of release 0.9 lacks this task, and is asked with `run`.
 //!
 //! Slots are pairs of first and last, of two bytes each. `moving` has a slot and a node id for each. A key in `seen` has its length
 //! before it, in four bytes. Numbers are little-endian. An answer is a letter and what `search` has encoded.
@@ -52,7 +52,7 @@ pub struct Order {
 }
 
 /// Returns the name of the command that asks for a task.
-pub(super) fn name_of(task: &Task) -> &'static str {
+fn name_of(task: &Task) -> &'static str {
     match task {
         Task::Delete => "FT._PURGE",
         Task::Series(..) => "TS._PART",
@@ -61,7 +61,7 @@ pub(super) fn name_of(task: &Task) -> &'static str {
 }
 
 /// Returns the command that asks for a scope. `command` is that of the client, with the name of the index. A node that
-/// `is_old` knows only the first form of that command.
+/// `is_old` lacks the task `reduce`.
 pub(super) fn request(
     ask: &Ask,
     fingerprint: u64,
@@ -84,7 +84,7 @@ pub(super) fn request(
     let [fingerprint, timeout_ms] = [fingerprint, timeout_ms].map(|number| number.to_string().into_bytes());
     let (slots, coming, seen) = (of_slots(&scope.slots), of_slots(&scope.coming), of_keys(&scope.seen));
     let round = match &ask.task {
-        Task::Run(_, _, round) if **round != Round::Whole && !is_old => {
+        Task::Run(_, _, round) if **round != Round::Whole => {
             let mut bytes = Vec::new();
             round.encode(|slot| scope.slots.contains(slot), &mut bytes);
             Some(bytes)
@@ -276,19 +276,21 @@ mod tests {
     }
 
     #[test]
-    fn version_2_is_kept_and_an_old_node_is_asked_in_version_1() {
+    fn a_round_is_asked_for_in_version_2_and_whole_rows_in_version_1() {
         let definition =
             search::Definition::parse([&b"i"[..], b"SCHEMA", b"n", b"NUMERIC"]).expect("a definition");
         let command = [&b"FT.SEARCH"[..], b"i", b"*"];
         let parsed =
             search::Request::search(&Arc::new(definition), command[1..].to_vec()).expect("a request");
-        let round = Round::Rank { after: None, keep: 3 };
-        let task = Task::Run(Arc::new(parsed), None, Arc::new(round.clone()));
-        let ask = Ask { index: 1, task, until_ms: u64::MAX, scope: None, cancel: Default::default() };
-        let new = b"FT._PART 2 run 77 0     \x01R\x03\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0 FT.SEARCH i *";
-        let old = b"FT._PART 1 run 77 0     FT.SEARCH i *";
-        for (is_old, sample, round, at) in [(false, &new[..], round, 10), (true, old, Round::Whole, 9)] {
-            let words = request(&ask, 77, &Scope::default(), &command, is_old, 0);
+        let parsed = Arc::new(parsed);
+        let ranked = b"FT._PART 2 run 77 0     \x01R\x03\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0 FT.SEARCH i *";
+        let whole = b"FT._PART 1 run 77 0     FT.SEARCH i *";
+        for (sample, round, at) in
+            [(&ranked[..], Round::Rank { after: None, keep: 3 }, 10), (whole, Round::Whole, 9)]
+        {
+            let task = Task::Run(Arc::clone(&parsed), None, Arc::new(round.clone()));
+            let ask = Ask { index: 1, task, until_ms: u64::MAX, scope: None, cancel: Default::default() };
+            let words = request(&ask, 77, &Scope::default(), &command, false, 0);
             assert_eq!(words.join(&b' '), sample);
             let order = read_order(OwnedBatch::of(&words).args(0)).expect("an order");
             assert_eq!((order.round, order.command_at), (round, at));

@@ -180,7 +180,7 @@ pub struct Query {
     pub gaps: Gaps,
     /// In a cluster, on the node of the client: the id of that node, and how far the round is.
     waves: Option<(NodeId, Box<Waves>)>,
-    /// The nodes that have refused the form in which they were asked.
+    /// The nodes that have refused the task `reduce` of TS._PART.
     old_nodes: Vec<NodeId>,
     /// The answer for a client.
     pub reading: Option<Box<Reading>>,
@@ -276,10 +276,9 @@ impl Query {
             }
             _ => self.index.as_ref().map_or(0, Defined::fingerprint),
         };
-        let name = part::name_of(&self.ask.task);
-        self.old_nodes.iter().for_each(|node| owners.note_old(*node, name, now_ms));
+        self.old_nodes.iter().for_each(|node| owners.note_old(*node, now_ms));
         let request = |node, scope| {
-            let is_old = owners.is_old(node, name, now_ms);
+            let is_old = owners.is_old(node, now_ms);
             part::request(&self.ask, subject, &scope, &command, is_old, now_ms)
         };
         Wave { here, others: scopes.into_iter().map(|(node, scope)| (node, request(node, scope))).collect() }
@@ -306,6 +305,7 @@ impl Query {
         let (mut told, gaps) = match reply {
             Ok(Response::Error(error))
                 if *error.as_bytes() == *CommandError::unknown_order().text()
+                    && matches!(self.ask.task, Task::Series(..))
                     && !self.old_nodes.contains(&node) =>
             {
                 self.old_nodes.push(node);

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Rule 2. A planned failover and the hand-over of a slot take less.
 const PATIENCE_MS: u64 = 3_000;
-/// For how long a node that has refused a form of a command is asked in the first one. It may have been upgraded afterwards.
+/// For how long a node that has refused the task `reduce` of TS._PART is asked without it. It may have been upgraded afterwards.
 const OLD_MS: u64 = 10_000;
 
 /// The slots of each node, by one version of the routing map.
@@ -28,20 +28,20 @@ const OLD_MS: u64 = 10_000;
 pub struct Owners {
     version: Option<u64>,
     slots: BTreeMap<NodeId, SlotSet>,
-    /// The nodes that know only the first form of a command, and since when that is known.
-    old: BTreeMap<(NodeId, &'static str), u64>,
+    /// The nodes that lack the task `reduce`, and since when that is known.
+    old: BTreeMap<NodeId, u64>,
 }
 
 impl Owners {
-    /// Notes that a node knows only the first form of a command.
-    pub(super) fn note_old(&mut self, node: NodeId, command: &'static str, now_ms: u64) {
+    /// Notes that a node lacks the task `reduce`, as those of release 0.9 do.
+    pub(super) fn note_old(&mut self, node: NodeId, now_ms: u64) {
         self.old.retain(|_, since_ms| now_ms.abs_diff(*since_ms) < OLD_MS);
-        self.old.entry((node, command)).or_insert(now_ms);
+        self.old.entry(node).or_insert(now_ms);
     }
 
-    /// Returns whether a node was lately found to know only that form.
-    pub(super) fn is_old(&self, node: NodeId, command: &'static str, now_ms: u64) -> bool {
-        self.old.get(&(node, command)).is_some_and(|since_ms| now_ms.abs_diff(*since_ms) < OLD_MS)
+    /// Returns whether a node was lately found to lack that task.
+    pub(super) fn is_old(&self, node: NodeId, now_ms: u64) -> bool {
+        self.old.get(&node).is_some_and(|since_ms| now_ms.abs_diff(*since_ms) < OLD_MS)
     }
 
     /// Makes them those of this map.
@@ -261,10 +261,9 @@ mod tests {
         waves.handle_old(node(2));
         assert!(matches!(waves.end(false, 0), After::Wave));
         assert_eq!(waves.begin(&owners).into_keys().collect::<Vec<_>>(), [node(2)]);
-        owners.note_old(node(2), "TS._PART", 5);
-        let is_old = |digit, now_ms| owners.is_old(node(digit), "TS._PART", now_ms);
+        owners.note_old(node(2), 5);
+        let is_old = |digit, now_ms| owners.is_old(node(digit), now_ms);
         assert!(is_old(2, OLD_MS) && !is_old(2, 5 + OLD_MS) && !is_old(1, 5));
-        assert!(!owners.is_old(node(2), "FT._PART", 5));
     }
 
     #[test]
