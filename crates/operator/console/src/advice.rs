@@ -489,10 +489,14 @@ mod tests {
             ("health:busy", BUSY_SCRIPT, "h:1"),
             ("cross_slot_series:2 cross_slot_rules_work:1", CROSS_SLOT_RULES, "h:1 (2 series)"),
             ("cross_slot_series:2 cross_slot_rules_work:0", BROKEN_RULES, "h:1 (2 series)"),
-            ("core0:busy_perc=9,cpu_perc=9 core1:busy_perc=99,cpu_perc=99", HOT_CORE, "h:1 (core 1)"),
-            ("core0:busy_perc=95,cpu_perc=95", ALL_CORES, "h:1"),
+            (
+                "active_cores:2 core0:busy_perc=9,cpu_perc=9 core1:busy_perc=99,cpu_perc=99",
+                HOT_CORE,
+                "h:1 (core 1)",
+            ),
+            ("active_cores:1 core0:busy_perc=95,cpu_perc=95", ALL_CORES, "h:1"),
             ("active_cores:1 core0:busy_perc=95,cpu_perc=95 core1:busy_perc=0", ACTIVE_CORES, "h:1"),
-            ("core0:busy_perc=95,cpu_perc=20", STARVED, "h:1 (core 0)"),
+            ("active_cores:1 core0:busy_perc=95,cpu_perc=20", STARVED, "h:1 (core 0)"),
             ("master_repl_offset:20971520", LAGGING, "h:2 (20 MiB)"),
         ];
         for (info, problem, place) in cases {

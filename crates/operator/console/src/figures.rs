@@ -152,11 +152,7 @@ impl Figures {
                 .unwrap_or(0.0)
         };
         let cores: Vec<Core> = info.numbered("core").take(MOST_CORES).map(core).collect();
-        let active_cores = match info.number::<usize>("active_cores") {
-            // The cores of version 0.7 and before do not park.
-            0 => cores.len(),
-            active => active.min(cores.len()),
-        };
+        let active_cores = info.number::<usize>("active_cores").min(cores.len());
         let is_replica = info.text("role") == "slave";
         let count_keys =
             |column| info.numbered("db").map(|db| db.number(column)).fold(0, u64::saturating_add);
