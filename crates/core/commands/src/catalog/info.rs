@@ -707,7 +707,6 @@ fn cores(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
             ("entries", row.entries.into()),
             ("commands_from_cores", row.commands_from_cores.into()),
             ("clients_from_cores", row.clients_from_cores.into()),
-            ("helped_turns", 0u64.into()),
         ];
         report.row("core", row.core, columns);
     }

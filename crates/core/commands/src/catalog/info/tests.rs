@@ -124,8 +124,8 @@ fn each_core_has_a_line_of_its_own() {
         facts.totals.entries = 7;
         facts.totals.commands_from_cores = 300 * core as u64;
     }
-    let lines = "core0:clients=2,commands=1000,ops_per_sec=50,busy_perc=98.77,cpu_perc=50.00,entries=7,commands_from_cores=0,clients_from_cores=0,helped_turns=0\\r\\n\
-                 core1:clients=3,commands=1000,ops_per_sec=50,busy_perc=0.00,cpu_perc=0.00,entries=7,commands_from_cores=300,clients_from_cores=0,helped_turns=0\\r\\n";
+    let lines = "core0:clients=2,commands=1000,ops_per_sec=50,busy_perc=98.77,cpu_perc=50.00,entries=7,commands_from_cores=0,clients_from_cores=0\\r\\n\
+                 core1:clients=3,commands=1000,ops_per_sec=50,busy_perc=0.00,cpu_perc=0.00,entries=7,commands_from_cores=300,clients_from_cores=0\\r\\n";
     assert_eq!(node.run("INFO cores"), format!("\"# Cores\\r\\n{lines}\""));
     assert!(node.run("INFO everything").contains(lines));
 
@@ -135,7 +135,7 @@ fn each_core_has_a_line_of_its_own() {
     assert_eq!(core, "core0");
     assert_eq!(
         line,
-        "clients=2,commands=0,ops_per_sec=50,busy_perc=98.77,cpu_perc=50.00,entries=0,commands_from_cores=0,clients_from_cores=0,helped_turns=0"
+        "clients=2,commands=0,ops_per_sec=50,busy_perc=98.77,cpu_perc=50.00,entries=0,commands_from_cores=0,clients_from_cores=0"
     );
 }
 
