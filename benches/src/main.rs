@@ -7,7 +7,6 @@
 mod alone;
 mod chart;
 mod clients;
-mod flags;
 mod footprint;
 mod interrupt;
 mod machine;
@@ -15,13 +14,13 @@ mod measurements;
 mod memory;
 mod options;
 mod programs;
-mod record;
 mod rounds;
 mod servers;
 mod table;
 mod threads;
 mod train;
 
+use clap::Parser;
 use std::process::ExitCode;
 
 /// The allocator of the server, because `command-cost` and `turns` run a core in this process.
@@ -37,23 +36,7 @@ fn demand(holds: bool, otherwise: &str) -> Outcome {
 }
 
 fn main() -> ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let flags::Plan { measurements, out } = flags::plan(&words).unwrap_or_else(|why| why.exit());
+    let measurement = measurements::Measurement::parse();
     let _files = interrupt::clean_up_at_signals();
-    let run_all = || {
-        let mut errors = Vec::new();
-        for (at, measurement) in measurements.into_iter().enumerate() {
-            if at > 0 {
-                println!();
-            }
-            errors.extend(measurement.run().err());
-        }
-        errors
-    };
-    let errors = match out {
-        Some((dir, ending)) => record::record(&dir, ending, &words, run_all).unwrap_or_else(|why| vec![why]),
-        None => run_all(),
-    };
-    errors.iter().for_each(|why| eprintln!("{why}"));
-    ExitCode::from(u8::from(!errors.is_empty()))
+    ExitCode::from(u8::from(measurement.run().inspect_err(|why| eprintln!("{why}")).is_err()))
 }

@@ -53,7 +53,6 @@ mod persistence {
 }
 
 use crate::{Outcome, chart, train};
-pub use cost::types::TYPES;
 
 /// Measurements of Ringslot beside Redis and Valkey
 ///
@@ -61,8 +60,6 @@ pub use cost::types::TYPES;
 /// names, or else the one that `make bench` builds. A subcommand with the option --peers compares it with every server that is
 /// installed, by `make peers` or on the PATH. The others have only redis-server. For both kinds, RINGSLOT_REFERENCE may name
 /// a single server. The files of all servers are in TMPDIR.
-///
-/// Without a subcommand, `types` and `key-memory` run. `--quick --help` lists the options for that.
 #[derive(clap::Parser)]
 #[command(bin_name = "benches/run", infer_long_args = true, args_override_self = true)]
 pub enum Measurement {

@@ -19,7 +19,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 /// The tests of redis-benchmark for the data types.
-pub const TYPES: &str = "lpush,rpush,lpop,sadd,hset,spop,zadd,zpopmin,lrange_100,mset";
+const TYPES: &str = "lpush,rpush,lpop,sadd,hset,spop,zadd,zpopmin,lrange_100,mset";
 const ELEMENTS: usize = 1_000_000;
 /// The tests on large collections: the name, what adds an element, and the command that is measured. `%` stands for a number,
 /// `#` for one of twelve digits, and `$` for a value of 64 bytes.
