@@ -21,7 +21,7 @@ ALL: list[Callable[[Release], None]] = [
     upgrades.from_released_chart,
     upgrades.old_image_with_new_chart,
     upgrades.rollback_after_growth,
-    upgrades.rollback_to_released_chart,
+    upgrades.from_too_old_chart,
     upgrades.wrong_first_image,
     upgrades.first_install_does_not_fit,
     upgrades.larger_volumes,

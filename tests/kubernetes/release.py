@@ -20,15 +20,15 @@ from sandbox import SOURCE, WORK, failure_of, run, until
 NAME = f"{RELEASE}-ringslot"
 # The last release of Ringslot, whose chart users upgrade from.
 RELEASED = os.environ["RINGSLOT_RELEASED"]
-# Version 0.6.0, whose chart has no hook that checks a rollback.
-WITHOUT_HOOK = "7d93983e2e06e2a1e989cbe24a0d3ad8a30cf3e7"
+# Version 0.6.0, from which the chart refuses to upgrade.
+TOO_OLD = "7d93983e2e06e2a1e989cbe24a0d3ad8a30cf3e7"
 WAIT = ["--wait", "--timeout=10m"]
 # The chart's node timeout. A test that shows that something does not happen waits for some of these.
 NODE_TIMEOUT_S = 5
 
 
 def released_chart(commit: str = RELEASED) -> Path:
-    folder, archive = WORK / "released", WORK / "released.tar"
+    folder, archive = WORK / f"released-{commit}", WORK / "released.tar"
     failure = failure_of("git", "-C", SOURCE, "archive", f"--output={archive}", f"{commit}:deploy/helm/ringslot")
     assert not failure, f"this needs the commit {commit}, so run `git fetch --unshallow` in a clone: {failure}"
     folder.mkdir(exist_ok=True)

@@ -3,20 +3,14 @@
 from api import CORE
 from client import TAGS
 from helm import RELEASE, options
-from release import NAME, WAIT, WITHOUT_HOOK, Release, delete, kubectl, released_chart
+from release import NAME, TOO_OLD, WAIT, Release, delete, kubectl, released_chart
 from sandbox import until
 
 
 def from_released_chart(release: Release) -> None:
-    """A plain upgrade from the last release. It is refused while a pod is down, and it can be rolled back."""
+    """A plain upgrade from the last release. It can be rolled back."""
     release.install("image.tag=old", chart=released_chart())
     before = release.uids()
-    release.crash(first := release.pods[0])
-    release.await_not_ready(first)
-    assert f"The pod {first.name} is not ready" in release.refusal("image.tag=new")
-    release.helm("upgrade", RELEASE, release.chart, "--dry-run=server", "--set=skipChecksInRevision=2")
-    release.conditions.held.clear()
-    release.settle()
     release.helm("upgrade", RELEASE, release.chart, "--set=image.tag=new", *WAIT)
     release.settle()
     assert not before & release.uids()
@@ -63,18 +57,14 @@ def rollback_after_growth(release: Release) -> None:
     assert all(release.client.ask(pod, "INFO")["maxclients"] != 500 for pod in release.pods)
 
 
-def rollback_to_released_chart(release: Release) -> None:
-    """Chart 0.6.0 has no hook, so Kubernetes tells a whole shard to stop. One pod serves on until the way forward."""
-    release.install(chart=released_chart(WITHOUT_HOOK))
-    release.upgrade()
-    grow(release, 4)
-    added = release.pods[6:]
-    release.helm("rollback", RELEASE, "1")
-    until("the added pods are told to stop", lambda: [pod.name for pod in added if not pod.is_terminating])
-    release.let_time_pass(4)
-    release.client.assert_nothing_is_lost()
-    release.helm("rollback", RELEASE, "3", *WAIT)
+def from_too_old_chart(release: Release) -> None:
+    """An upgrade that skips the last release is refused, and one in steps works."""
+    release.install(chart=released_chart(TOO_OLD))
+    assert "upgrades only from 0.9" in release.refusal()
+    release.helm("upgrade", RELEASE, release.chart, "--dry-run=server", "--set=skipChecksInRevision=2")
+    release.helm("upgrade", RELEASE, released_chart(), "--reuse-values", *WAIT)
     release.settle()
+    release.upgrade()
 
 
 def assert_serves_at_once(release: Release, *values: str) -> None:

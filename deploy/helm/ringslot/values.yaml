@@ -116,7 +116,7 @@ terminationGracePeriodSeconds: 120
 lastCopyGracePeriodSeconds: 86400
 # A rolling upgrade goes on when a pod has been ready for so long. All nodes know its new role by then.
 minReadySeconds: 5
-# The upgrade with this revision number is not refused for a pod that is down or for changed secrets. The refusal names the number.
+# The upgrade with this revision number is not refused for pods of an old release or for changed secrets. The refusal names the number.
 skipChecksInRevision: 0
 
 # Kubernetes' default profile refuses io_uring, so the nodes use epoll. For io_uring, put deploy/seccomp.json on each host,

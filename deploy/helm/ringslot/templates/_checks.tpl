@@ -10,11 +10,25 @@
 {{- range $live.pods }}{{ $anyRuns = print $anyRuns (include "ringslot.mayServe" .) }}{{ end -}}
 {{- if $anyRuns }}{{ $checks = append $checks "tls" }}{{ end -}}
 {{- if ne (int .Values.skipChecksInRevision) .Release.Revision -}}
+{{- $checks = prepend $checks "release" -}}
 {{- if $anyRuns }}{{ $checks = append $checks "credentials" }}{{ end -}}
-{{- if include "ringslot.live.mayServe" . }}{{ $checks = append $checks "podDown" }}{{ end -}}
 {{- end -}}
 {{- range $checks -}}
 {{- with include (print "ringslot.check." .) $context | trim }}{{ fail (printf "\n\n%s" .) }}{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A node works in one cluster with those of the last release. A pod's label tells its chart. Nothing tells the version of an image. */}}
+{{- define "ringslot.check.release" -}}
+{{- $old := "" -}}
+{{- range .live.pods -}}
+{{- $version := get (.labels | default dict) "app.kubernetes.io/version" -}}
+{{- if and (regexMatch "^0[.][0-8][.]" $version) (include "ringslot.mayServe" .) }}{{ $old = $version }}{{ end -}}
+{{- end -}}
+{{- if $old }}
+Pods of Ringslot {{ $old }} run, and this chart upgrades only from 0.9 or later. Upgrade to the chart and the image of 0.9 first,
+and wait until all pods are replaced and ready. Then repeat this upgrade.
+If the pods already run an image of 0.9 or later, {{ .override }}.
 {{- end -}}
 {{- end }}
 
@@ -118,29 +132,5 @@ that restarts reads them. Then change them in three steps, with an upgrade that 
 
 To move to existingSecret, begin with a copy of secret.conf from the Secret {{ .name }}.
 If all pods already run with the new secrets, keep these, and {{ .override }}.
-{{- end -}}
-{{- end }}
-
-{{/*
-A rollout goes from the last pod to the first, and waits only at a pod that it has reached. Nothing tells which version an image
-has, so one that is being replaced counts as old.
-*/}}
-{{- define "ringslot.check.podDown" -}}
-{{- $down := "" -}}
-{{- $endangered := "" -}}
-{{- $image := include "ringslot.image" .root -}}
-{{- range until (include "ringslot.live.podCount" .root | int) -}}
-{{- $name := printf "%s-%d" $.name . -}}
-{{- $pod := get $.live.pods $name -}}
-{{- if not (and $pod (eq ((include "ringslot.conditions" $pod | fromJson).Ready.status | default "") "True")) -}}
-{{- $down = $down | default $name -}}
-{{- else if and $down (not (and (contains "RINGSLOT_DEFAULTS" (toJson $pod.spec.containers)) (hasSuffix $image (first $pod.spec.containers).image))) -}}
-{{- $endangered = $down -}}
-{{- end -}}
-{{- end -}}
-{{- if $endangered }}
-The pod {{ $endangered }} is not ready, and the rollout would stop other pods before it gets there. With the chart or the image of
-Ringslot 0.6, these stop even if they have the last copy of their shard. Bring that pod back, and then repeat this upgrade.
-To go on all the same, {{ .override }}.
 {{- end -}}
 {{- end }}

@@ -75,8 +75,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name (.Chart.Version | splitList "+" | f
 {{- end }}
 
 {{/*
-The directives that Ringslot 0.6 lacks. They go into RINGSLOT_DEFAULTS, which 0.6 does not read. In the ConfigMap they would
-keep an older image from starting, and so a pod whose container restarts before the rollout has reached it.
+The directives that go into RINGSLOT_DEFAULTS. That variable is part of the pod, so a container that restarts before the rollout
+has reached it keeps the directives that its image knows.
 */}}
 {{- define "ringslot.defaults" -}}
 {{- /* With sync commit, the in-sync set decides who is promoted. */ -}}

@@ -14,7 +14,7 @@ The first call keeps the answer among the values, so that all templates see the 
 {{- $pods := dict -}}
 {{- range get $list "items" | default list -}}
 {{- if regexMatch (printf "^%s-[0-9]+$" (regexQuoteMeta $name)) .metadata.name -}}
-{{- $_ := set $pods .metadata.name (dict "annotations" .metadata.annotations "spec" .spec "status" .status) -}}
+{{- $_ := set $pods .metadata.name (dict "labels" .metadata.labels "annotations" .metadata.annotations "spec" .spec "status" .status) -}}
 {{- end -}}
 {{- end -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}

@@ -117,17 +117,7 @@ guesses. Without an API server there is no checksum, because it would be another
 
 {{/* The credentials that the last upgrade has given the pods, as JSON. */}}
 {{- define "ringslot.live.credentials" -}}
-{{- $live := include "ringslot.live" . | fromJson -}}
-{{- $applied := (lookup "v1" "Secret" .Release.Namespace (printf "%s-applied" (include "ringslot.name" .))).data -}}
-{{- if not $applied -}}
-{{- /* The chart of 0.6 kept no record. Its pods have most likely started with the Secrets that they mount. */ -}}
-{{- $mounted := dict -}}
-{{- range dig "set" "spec" "template" "spec" "volumes" list $live }}{{ $_ := set $mounted .name (.secret).secretName }}{{ end -}}
-{{- $secret := include "ringslot.secretFile" (list .Release.Namespace $mounted.secret "secret.conf") -}}
-{{- $users := include "ringslot.secretFile" (list .Release.Namespace $mounted.users "users.conf") -}}
-{{- $salt := (include "ringslot.applied" . | fromJson).salt -}}
-{{- if $secret }}{{ include "ringslot.credentials" (list $salt (join "\n" (list $secret $users (get $live.config "ringslot.conf")))) }}{{ end -}}
-{{- else -}}
-{{- b64dec $applied.credentials -}}
+{{- with (lookup "v1" "Secret" .Release.Namespace (printf "%s-applied" (include "ringslot.name" .))).data -}}
+{{- b64dec .credentials -}}
 {{- end -}}
 {{- end }}

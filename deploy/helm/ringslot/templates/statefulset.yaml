@@ -72,7 +72,7 @@ spec:
       {{- end }}
       {{- if $hasZoneLookup }}
       initContainers:
-        # An older image lacks this command, and a network policy may block it. The node starts without a zone then.
+        # A network policy may block this command. The node starts without a zone then.
         - name: zone
           {{- include "ringslot.containerSettings" . | nindent 10 }}
           command:
