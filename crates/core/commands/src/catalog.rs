@@ -84,7 +84,7 @@ pub fn acl_catalog() -> &'static acl::Catalog {
             subcommands: row.subcommands.len(),
         };
         let categories = Categories::NAMES.iter().map(|(category, name)| (*name, category.0));
-        // Version 0.6 does not start with a rule that names these two, and may share the users of nodes with this one.
+        // Stored rules for the user of the nodes name only CLUSTER SYNCSLOTS, and that user needs these commands, too.
         acl::Catalog::new(TABLE.rows().map(entry).collect(), categories.collect())
             .with_companions("cluster|syncslots", &["ft._part", "ft._purge", "ts._part"])
     });

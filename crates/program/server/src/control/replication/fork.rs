@@ -15,7 +15,7 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The most bytes of the answers. INFO has a line for each replica.
 const LONGEST: usize = 1 << 20;
-/// The questions, until one is answered. Redis, Valkey and Ringslot up to 0.7 know only the second.
+/// The questions, until one is answered. Redis and Valkey know only the second.
 const QUESTIONS: [&[&str]; 2] = [&["REPLCONF", "history", "1"], &["INFO", "replication"]];
 
 impl Replication {
