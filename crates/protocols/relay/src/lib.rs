@@ -20,7 +20,6 @@ mod absent;
 mod client;
 pub mod frames;
 mod greeting;
-mod id_hasher;
 mod links;
 mod relays;
 mod side;
@@ -28,7 +27,6 @@ mod side;
 mod tests;
 
 pub use greeting::{Greeting, Purpose};
-pub use id_hasher::BuildIdHasher;
 pub use relays::{MovingClient, Relays};
 
 use std::net::SocketAddr;

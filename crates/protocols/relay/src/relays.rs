@@ -6,7 +6,8 @@ use crate::frames::{self, Kind};
 use crate::links::Links;
 use crate::side::{Outbox, Side};
 use crate::{Account, Conn, Failure, KEPT, NOT_NOW, Output, Route};
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use rustc_hash::FxHashMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
 /// How long a former or lost primary may be silent before its link is given up, microseconds.
@@ -23,7 +24,8 @@ const PASSED_ON: [&str; 2] = [FULL, "DENIED "];
 const REFUSAL: &str = "ERR this node cannot relay to the primary. Its log tells why";
 const FULL: &str = "ERR max number of clients";
 
-type ByConn<T> = HashMap<Conn, T, crate::BuildIdHasher>;
+/// No client chooses the number of its connection, so the hash needs no key.
+type ByConn<T> = FxHashMap<Conn, T>;
 
 /// A link on which this node, as a former primary, sends an account.
 #[derive(Debug)]

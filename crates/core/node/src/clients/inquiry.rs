@@ -14,8 +14,8 @@ use crate::output::Answer;
 use crate::{Errand, Output};
 use commands::Gathered;
 use engine::{Engine, How};
-use relay::BuildIdHasher;
 use resp::OwnedBatch;
+use rustc_hash::FxBuildHasher;
 use state::clients::Session;
 use std::collections::HashMap;
 
@@ -29,7 +29,7 @@ pub enum Inquiry {
 }
 
 /// The inquiries that wait for the control plane.
-pub(crate) type Inquiries = HashMap<ConnId, Box<Batch>, BuildIdHasher>;
+pub(crate) type Inquiries = HashMap<ConnId, Box<Batch>, FxBuildHasher>;
 
 impl Batch {
     /// Whether this is the batch of [`Inquiry::Report`].

@@ -5,7 +5,7 @@ use crate::ids::ConnId;
 use commands::Now;
 use commands::exec::{ClientRow, ClientTraffic, Clients};
 use engine::Pause;
-use relay::BuildIdHasher;
+use rustc_hash::FxBuildHasher;
 use state::pushes::subscribers::Seat;
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -16,7 +16,7 @@ const IN_SOCKET: usize = 16 * 1024;
 /// The connections of a core by the ids of their clients. Nobody tells it of those that end or leave: they are looked for when
 /// they are half of all.
 #[derive(Default)]
-pub(crate) struct ClientIds(HashMap<u64, ConnId, BuildIdHasher>);
+pub(crate) struct ClientIds(HashMap<u64, ConnId, FxBuildHasher>);
 
 impl ClientIds {
     /// Adds a connection that joins these others.

@@ -167,7 +167,7 @@ impl Input {
 }
 
 /// The connections of a core.
-pub(crate) type Connections = std::collections::HashMap<ConnId, Box<Connection>, relay::BuildIdHasher>;
+pub(crate) type Connections = rustc_hash::FxHashMap<ConnId, Box<Connection>>;
 
 /// Returns the names of the connections that are chosen.
 pub(crate) fn select(connections: &Connections, is_chosen: impl Fn(&Connection) -> bool) -> Vec<ConnId> {

@@ -24,8 +24,8 @@ use commands::table::{Categories, Trait};
 use commands::{Command, Run};
 use config::events::{KEYEVENT, KEYSPACE};
 use engine::{Engine, PublishingScripts};
-use relay::BuildIdHasher;
 use resp::{Args, OwnedBatch};
+use rustc_hash::FxBuildHasher;
 use slot::Slot;
 use state::clients::Session;
 use state::facts::{Marks, NodeFacts};
@@ -35,7 +35,7 @@ use std::collections::HashMap;
 #[derive(Default)]
 pub(crate) struct Publishers {
     scripts: PublishingScripts,
-    marks: HashMap<ConnId, Marks, BuildIdHasher>,
+    marks: HashMap<ConnId, Marks, FxBuildHasher>,
 }
 
 impl Publishers {
