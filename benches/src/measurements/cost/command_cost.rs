@@ -6,7 +6,8 @@
 
 use crate::Outcome;
 use crate::alone::{self, CLIENT, START_US, processor_time};
-use node::{Core, Now, Random};
+use fastrand::Rng;
+use node::{Core, Now};
 use ringslot_tests::reply::encode;
 use std::collections::HashSet;
 
@@ -43,7 +44,7 @@ const TESTS: &[(&str, &str, &str)] = &[
 
 struct Bench {
     core: Core,
-    random: Random,
+    random: Rng,
     now_us: u64,
     drawn: u64,
     elements: u64,
@@ -54,14 +55,14 @@ impl Bench {
     fn new(elements: u64) -> Bench {
         let mut core = alone::core();
         core.set_clock(runtime::clock::stopwatch());
-        Bench { core, random: Random::new(1), now_us: START_US, drawn: 0, elements, written: 0 }
+        Bench { core, random: Rng::with_seed(1), now_us: START_US, drawn: 0, elements, written: 0 }
     }
 
     /// Returns the next command.
     fn write(&mut self, command: &str) -> Vec<u8> {
         let word = |word: &str| {
-            word.replace('#', &format!("{:012}", self.random.below(NAMES)))
-                .replace('@', &self.random.below(self.elements).to_string())
+            word.replace('#', &format!("{:012}", self.random.u64(..NAMES)))
+                .replace('@', &self.random.u64(..self.elements).to_string())
                 .replace('!', &(self.written * 7919 % self.elements).to_string())
                 .replace('$', &"x".repeat(64))
         };

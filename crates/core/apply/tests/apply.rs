@@ -2,7 +2,8 @@
 
 use crate::harness::{Node, key_of};
 use apply::applier::{Applier, Rules, Step};
-use node::{FromControl, Ran, Random, ToControl, ToReplication};
+use fastrand::Rng;
+use node::{FromControl, Ran, ToControl, ToReplication};
 use slot::Homes;
 use state::facts::ActiveCores;
 use std::sync::Arc;
@@ -41,13 +42,13 @@ pub fn write(stream: &mut Vec<u8>, words: &[&str]) {
 }
 
 /// A random stream. Without its transactions, a client can send it, too.
-fn random_stream(random: &mut Random, commands: usize, with_transactions: bool) -> Vec<u8> {
+fn random_stream(random: &mut Rng, commands: usize, with_transactions: bool) -> Vec<u8> {
     let mut stream = Vec::new();
-    let key = |random: &mut Random| format!("key:{}", random.below(20));
+    let key = |random: &mut Rng| format!("key:{}", random.u64(..20));
     for number in 0..commands {
         let (a, b, value) = (key(random), key(random), number.to_string());
-        match random.below(12) {
-            0 => write(&mut stream, &["SELECT", &random.below(3).to_string()]),
+        match random.u64(..12) {
+            0 => write(&mut stream, &["SELECT", &random.u64(..3).to_string()]),
             1 => write(&mut stream, &["MSET", &a, &value, &b, &value]),
             2 => write(&mut stream, &["RENAME", &a, &b]),
             3 => {
@@ -62,7 +63,7 @@ fn random_stream(random: &mut Random, commands: usize, with_transactions: bool) 
                 }
             }
             4 => write(&mut stream, &["SET", &a, &"x".repeat(40_000)]),
-            5 if random.below(20) == 0 => write(&mut stream, &["FLUSHDB"]),
+            5 if random.u64(..20) == 0 => write(&mut stream, &["FLUSHDB"]),
             6 => write(&mut stream, &["ping"]),
             7 => write(&mut stream, &["DEL", &a, &b]),
             _ => write(&mut stream, &["APPEND", &a, &value]),
@@ -75,13 +76,13 @@ fn random_stream(random: &mut Random, commands: usize, with_transactions: bool) 
 fn any_split_any_cores_and_any_hint_give_the_same_keys() {
     for seed in 0..50 {
         let is_stored = seed % 2 == 0;
-        let mut random = Random::new(seed);
+        let mut random = Rng::with_seed(seed);
         let stream = random_stream(&mut random, 400, true);
-        let commands = random_stream(&mut Random::new(seed), 400, false);
+        let commands = random_stream(&mut Rng::with_seed(seed), 400, false);
         let mut expected = Node::new(1);
         expected.play(0, |core| core.handle_received(node::ConnId(0), &commands));
 
-        let cores = 1 + random.below(4) as u8;
+        let cores = 1 + random.u64(..4) as u8;
         let mut node = Node::new(cores);
         let applier = match is_stored {
             true => Applier::of_stored(skipping(cores)),
@@ -92,13 +93,13 @@ fn any_split_any_cores_and_any_hint_give_the_same_keys() {
         let mut rest = &stream[..];
         while !rest.is_empty() {
             if seed % 3 > 0 {
-                let holders = [1, cores, cores, cores].map(|cores| random.below(cores.into()) as u8);
+                let holders = [1, cores, cores, cores].map(|cores| random.u64(..u64::from(cores)) as u8);
                 hint.set(Homes::from_fn(cores, |slice| holders[usize::from(slice)]));
             }
-            let most = if random.below(2) == 0 { 50 } else { 200_000 };
-            let (now, later) = rest.split_at((1 + random.below(most) as usize).min(rest.len()));
+            let most = if random.u64(..2) == 0 { 50 } else { 200_000 };
+            let (now, later) = rest.split_at((1 + random.u64(..most) as usize).min(rest.len()));
             applier.handle_bytes(now).expect("well formed");
-            if random.below(3) > 0 {
+            if random.u64(..3) > 0 {
                 work(&mut node, &mut applier, &mut Vec::new());
             }
             rest = later;
@@ -188,19 +189,19 @@ fn what_is_parsed_while_a_window_runs_takes_effect_after_it() {
 #[test]
 fn transactions_stay_whole_while_slices_move() {
     let (a, b) = (key_of(0, "a"), key_of(1, "b"));
-    let (mut node, mut random, hint) = (Node::new(4), Random::new(1), Arc::new(ActiveCores::default()));
+    let (mut node, mut random, hint) = (Node::new(4), Rng::with_seed(1), Arc::new(ActiveCores::default()));
     let mut applier = Applier::new(rules(4), 0, 0).with_active_cores(&hint);
     for round in 1..=100 {
         for part in [format!("MULTI\r\nINCR {a}\r\n"), format!("INCR {b}\r\nEXEC\r\n")] {
-            hint.set(Homes::with_active(4, 1 + random.below(4) as u8));
+            hint.set(Homes::with_active(4, 1 + random.u64(..4) as u8));
             applier.handle_bytes(part.as_bytes()).expect("well formed");
         }
-        node.turn(0, |core| core.set_wanted_cores(1 + random.below(4) as u8));
-        (0..random.below(5)).for_each(|_| _ = node.step());
+        node.turn(0, |core| core.set_wanted_cores(1 + random.u64(..4) as u8));
+        (0..random.u64(..5)).for_each(|_| _ = node.step());
         let Some(Step::Run(core, errand)) = applier.poll_step() else { panic!("the transaction is due") };
         let ran = Ran { ticket: errand.ticket, ..Ran::default() };
         node.turn(core, |core| core.handle_control(FromControl::Run(Box::new(errand))));
-        let seen = node.say(random.below(4) as u8, &[b"MGET", a.as_bytes(), b.as_bytes()]);
+        let seen = node.say(random.u64(..4) as u8, &[b"MGET", a.as_bytes(), b.as_bytes()]);
         let values: Vec<&str> = seen.split('$').skip(1).map(str::trim).collect();
         assert_eq!(values[0], values[1], "round {round}");
         node.tick_until_settled();

@@ -5,7 +5,8 @@ use crate::harness::{self, Node};
 use apply::FileWriter;
 use apply::joiner::Joiner;
 use apply::load::{Facts, Loader};
-use node::{Cut, FromControl, KeysHere, LoadError, Random, SnapshotFormat, ToControl, ToReplication};
+use fastrand::Rng;
+use node::{Cut, FromControl, KeysHere, LoadError, SnapshotFormat, ToControl, ToReplication};
 use rdb::file::{EntryWriter, Origin, Usage};
 use rdb::{Corrupt, ValueRef};
 
@@ -87,17 +88,17 @@ fn load_beside(
 
 const LATER: &str = "1900000000000";
 
-fn fill(node: &mut Node, random: &mut Random) {
+fn fill(node: &mut Node, random: &mut Rng) {
     node.ask(0, &["SELECT", "0"]);
-    for number in 0..random.below(3000) {
-        let (key, value) = (format!("key:{number}"), random.below(1 << 40).to_string());
-        let words: Vec<&str> = match random.below(12) {
+    for number in 0..random.u64(..3000) {
+        let (key, value) = (format!("key:{number}"), random.u64(..1 << 40).to_string());
+        let words: Vec<&str> = match random.u64(..12) {
             0 => vec!["RPUSH", &key, &value, "a", "b"],
             1 => vec!["SADD", &key, &value, "a", "b"],
             2 => vec!["HSET", &key, &value, "a"],
             3 => vec!["ZADD", &key, &value, "a"],
             4 => vec!["XADD", &key, "1-1", "a", &value],
-            5 => vec!["SELECT", ["0", "0", "1", "15"][random.below(4) as usize]],
+            5 => vec!["SELECT", ["0", "0", "1", "15"][random.u64(..4) as usize]],
             6 => vec!["SET", &key, &value, "PXAT", "1700000000003"],
             _ => vec!["SET", &key, &value],
         };
@@ -159,18 +160,18 @@ fn contents(node: &Node) -> harness::Contents {
 #[test]
 fn a_node_loads_what_another_wrote() {
     for seed in 0..12 {
-        let mut random = Random::new(seed);
-        let mut cores = || [1, 2, 3, 13][random.below(4) as usize];
+        let mut random = Rng::with_seed(seed);
+        let mut cores = || [1, 2, 3, 13][random.u64(..4) as usize];
         let (mut from, mut to) = (Node::new(cores()), Node::new(cores()));
         fill(&mut from, &mut random);
         assert!(answers(&mut from).iter().all(|lines| !lines.is_empty() && !lines[0].starts_with('-')));
         for (number, format) in (1..).step_by(2).zip(FORMATS) {
             let payload = payload(&mut from, format);
-            let most = 8 << random.below(16);
+            let most = 8 << random.u64(..16);
             // Each piece is followed by a turn of all cores, so there may not be too many.
-            let piece = (1 + random.below(most) as usize).max(payload.len() / 5000);
+            let piece = (1 + random.u64(..most) as usize).max(payload.len() / 5000);
             // A load that was cut leaves nothing that the next one minds.
-            let cut = random.below(payload.len() as u64) as usize;
+            let cut = random.u64(..payload.len() as u64) as usize;
             let error = load(&mut to, number, &payload[..cut], piece);
             assert_eq!(error, Err(LoadError::Corrupt(Corrupt::Truncated)));
             to.ask(0, &["FLUSHALL"]);

@@ -6,10 +6,10 @@ use apply::applier::{Applier, Rules};
 use apply::joiner::Joiner;
 use commands::TypeLimits;
 use commands::dump::value::{limits, to_store};
+use fastrand::Rng;
 use keyspace::{AccessClock, OwnedRecord};
 use node::{
-    Cut, FromControl, Random, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, ToControl,
-    ToReplication,
+    Cut, FromControl, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally, ToControl, ToReplication,
 };
 use rdb::file::{Entry, EntryReader};
 use replication::Merge;
@@ -18,17 +18,17 @@ const FORMATS: [SnapshotFormat; 2] = [SnapshotFormat::Rdb(12), SnapshotFormat::N
 const SCRIPT: &str =
     "redis.call('swapdb', 1, 2) redis.call('set', ARGV[1], 1) redis.call('select', 1) redis.call('flushdb')";
 
-fn random_command(node: &mut Node, random: &mut Random) {
-    let core = random.below(node.cores.len() as u64) as u8;
-    let key = |random: &mut Random| format!("key:{}", random.below(300));
-    let (a, b, value) = (key(random), key(random), random.below(1000).to_string());
-    let words: Vec<&str> = match random.below(26) {
+fn random_command(node: &mut Node, random: &mut Rng) {
+    let core = random.u64(..node.cores.len() as u64) as u8;
+    let key = |random: &mut Rng| format!("key:{}", random.u64(..300));
+    let (a, b, value) = (key(random), key(random), random.u64(..1000).to_string());
+    let words: Vec<&str> = match random.u64(..26) {
         0 => vec!["MSET", &a, &value, &b, &value],
         1 => vec!["RENAME", &a, &b],
         2 => vec!["COPY", &a, &b, "DB", "2", "REPLACE"],
         3 => vec!["MOVE", &a, "1"],
         4 => vec!["DEL", &a, &b],
-        5 => vec!["SELECT", ["0", "0", "1", "2"][random.below(4) as usize]],
+        5 => vec!["SELECT", ["0", "0", "1", "2"][random.u64(..4) as usize]],
         6 => vec!["PEXPIREAT", &a, "1700000000003"],
         7..=9 => vec!["APPEND", &a, &value],
         10 => vec!["DEL", &a],
@@ -36,10 +36,10 @@ fn random_command(node: &mut Node, random: &mut Random) {
         14..=15 => vec!["HSET", &a, &value, "x"],
         16 => vec!["SUNIONSTORE", &a, &b, &a],
         17 => vec!["SADD", &a, &value],
-        18 if random.below(60) == 0 => vec!["FLUSHDB"],
-        21 if random.below(200) == 0 => vec!["FLUSHALL"],
-        22 if random.below(10) == 0 => vec!["SWAPDB", "0", ["1", "2", "5"][random.below(3) as usize]],
-        23 if random.below(20) == 0 => vec!["EVAL", SCRIPT, "0", &a],
+        18 if random.u64(..60) == 0 => vec!["FLUSHDB"],
+        21 if random.u64(..200) == 0 => vec!["FLUSHALL"],
+        22 if random.u64(..10) == 0 => vec!["SWAPDB", "0", ["1", "2", "5"][random.u64(..3) as usize]],
+        23 if random.u64(..20) == 0 => vec!["EVAL", SCRIPT, "0", &a],
         19 => vec!["MGET", &a, &b],
         20 => vec!["SORT", &a, "BY", "nosort", "GET", "key:*"],
         _ => vec!["SET", &a, &value],
@@ -124,15 +124,15 @@ fn check_among_random_commands(seeds: u64, parks: bool) -> u64 {
     let (mut in_steps, mut moves) = (0, 0);
     for seed in 0..seeds {
         let format = FORMATS[seed as usize % 2];
-        let mut random = Random::new(seed);
-        let mut node = Node::new(if parks { 3 } else { 1 } + random.below(3) as u8);
+        let mut random = Rng::with_seed(seed);
+        let mut node = Node::new(if parks { 3 } else { 1 } + random.u64(..3) as u8);
         if parks {
             // These keys make the snapshot last for many changes of the active cores.
             (0..600).for_each(|i| drop(node.ask(0, &["SETRANGE", &format!("long:{i}"), "1000", "x"])));
         }
-        let before = random.below(if parks { 400 } else { 2000 });
+        let before = random.u64(..if parks { 400 } else { 2000 });
         (0..before).for_each(|_| random_command(&mut node, &mut random));
-        if random.below(3) > 0 {
+        if random.u64(..3) > 0 {
             huge_lists(&mut node);
         }
         node.tick_until_settled();
@@ -143,8 +143,8 @@ fn check_among_random_commands(seeds: u64, parks: bool) -> u64 {
 
         let mut snapshot = parts(&mut node);
         while !tally(&snapshot).is_complete(node.cores.len() as u8) {
-            if parks && random.below(4) == 0 {
-                let active = 1 + random.below(node.cores.len() as u64) as u8;
+            if parks && random.u64(..4) == 0 {
+                let active = 1 + random.u64(..node.cores.len() as u64) as u8;
                 node.turn(0, |core| core.set_wanted_cores(active));
             }
             random_command(&mut node, &mut random);
@@ -191,9 +191,9 @@ fn check_among_random_commands(seeds: u64, parks: bool) -> u64 {
 
 #[test]
 fn a_core_with_many_slices_is_no_further_ahead_than_a_core_with_one() {
-    let (mut node, mut random, format) = (Node::new(8), Random::new(1), SnapshotFormat::Native);
+    let (mut node, mut random, format) = (Node::new(8), Rng::with_seed(1), SnapshotFormat::Native);
     node.play(0, |core| core.set_wanted_cores(1));
-    let value: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+    let value: String = (0..10_000).map(|_| char::from(33 + random.u64(..94) as u8)).collect();
     (0..1000).for_each(|i| drop(node.ask(0, &["SET", &format!("key:{i}"), &value])));
     let at_the_cut = node.contents();
     node.control(0, FromControl::Cut(Cut { id: 9, keep_log: true, snapshot: Some(format), exported: None }));
@@ -214,9 +214,9 @@ fn a_core_with_many_slices_is_no_further_ahead_than_a_core_with_one() {
 fn a_slow_receiver_stops_the_walk_and_not_the_node() {
     for format in FORMATS {
         let mut node = Node::new(1);
-        let mut random = Random::new(1);
+        let mut random = Rng::with_seed(1);
         // It cannot be compressed much.
-        let value: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+        let value: String = (0..10_000).map(|_| char::from(33 + random.u64(..94) as u8)).collect();
         (0..1000).for_each(|i| drop(node.ask(0, &["SET", &format!("key:{i}"), &value])));
         node.told.clear();
         node.control(
@@ -239,8 +239,8 @@ fn a_slow_receiver_stops_the_walk_and_not_the_node() {
 #[test]
 fn a_receiver_that_takes_nothing_costs_a_copy_of_the_huge_values_that_are_written_to() {
     for format in FORMATS {
-        let (mut node, mut random) = (Node::new(1), Random::new(1));
-        let element: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+        let (mut node, mut random) = (Node::new(1), Rng::with_seed(1));
+        let element: String = (0..10_000).map(|_| char::from(33 + random.u64(..94) as u8)).collect();
         let keys: Vec<String> = (0..20).map(|i| format!("key:{i}")).collect();
         for key in &keys {
             node.ask(0, &[&["RPUSH", key][..], &[&element[..]; 100]].concat());
@@ -275,8 +275,8 @@ fn a_receiver_that_takes_nothing_costs_a_copy_of_the_huge_values_that_are_writte
 
 #[test]
 fn a_script_that_needs_all_keys_does_not_meet_one_busy_key_after_the_other() {
-    let (mut node, mut random, format) = (Node::new(2), Random::new(1), FORMATS[0]);
-    let element: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+    let (mut node, mut random, format) = (Node::new(2), Rng::with_seed(1), FORMATS[0]);
+    let element: String = (0..10_000).map(|_| char::from(33 + random.u64(..94) as u8)).collect();
     for key in (0..40).map(|i| format!("key:{i}")) {
         node.ask(0, &[&["RPUSH", &key][..], &[&element[..]; 100]].concat());
     }
@@ -313,8 +313,8 @@ fn scripts_and_transactions_wait_until_a_huge_value_is_written_in_steps() {
         &[&["LMOVE", huge, other, "LEFT", "LEFT"]],
         &[&["MSETNX", other, "x", neighbour, "x"]],
     ];
-    let mut random = Random::new(1);
-    let element: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+    let mut random = Rng::with_seed(1);
+    let element: String = (0..10_000).map(|_| char::from(33 + random.u64(..94) as u8)).collect();
     for (commands, client) in writes.iter().flat_map(|commands| [(commands, 0), (commands, 1)]) {
         // The walk is so slow that only the commands make it write.
         let mut node = Node::started_with(2, None, &["--rdb-key-save-delay", "1000000000"]);
@@ -345,8 +345,8 @@ fn scripts_and_transactions_wait_until_a_huge_value_is_written_in_steps() {
 fn a_script_begins_again_when_a_huge_value_that_it_has_not_named_is_written_in_steps() {
     const PUSH: &str =
         "local n = redis.call('incr', KEYS[1]) return {n, redis.call('rpush', '{a}huge', 'x')}";
-    let mut random = Random::new(1);
-    let element: String = (0..10_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+    let mut random = Rng::with_seed(1);
+    let element: String = (0..10_000).map(|_| char::from(33 + random.u64(..94) as u8)).collect();
     for (cores, client) in [(1, 0), (2, 0), (2, 1)] {
         let mut node = Node::started_with(cores, None, &["--rdb-key-save-delay", "1000000000"]);
         (0..18).for_each(|_| _ = node.ask(0, &[&["RPUSH", "{a}huge"][..], &[&element[..]; 50]].concat()));
@@ -372,9 +372,9 @@ fn a_script_begins_again_when_a_huge_value_that_it_has_not_named_is_written_in_s
 fn slots_that_are_lent_to_be_read_are_not_written_at_once() {
     for format in FORMATS {
         let mut node = Node::new(2);
-        let mut random = Random::new(1);
+        let mut random = Rng::with_seed(1);
         let keys: Vec<String> = (0..1000).map(|i| format!("key:{i}")).collect();
-        let value: String = (0..5_000).map(|_| char::from(33 + random.below(94) as u8)).collect();
+        let value: String = (0..5_000).map(|_| char::from(33 + random.u64(..94) as u8)).collect();
         keys.iter().for_each(|key| drop(node.ask(0, &["SET", key, &value])));
         node.tick_until_settled();
         node.told.clear();

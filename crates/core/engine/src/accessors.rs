@@ -68,7 +68,7 @@ impl Engine {
     /// Draws a random number.
     #[inline]
     pub fn random_bits(&mut self) -> u64 {
-        self.random.bits()
+        self.random.u64(..)
     }
 
     /// Begins a turn of the core at this time.

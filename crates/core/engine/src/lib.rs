@@ -20,7 +20,6 @@ mod long_replies;
 mod publishing;
 mod pushes;
 mod put_back;
-mod random;
 mod removal;
 mod renames;
 mod samples;
@@ -48,7 +47,6 @@ pub use lend::{LentCore, Slice};
 pub use long_replies::ReplyRoom;
 pub use publishing::PublishingScripts;
 pub use quanta::Clock;
-pub use random::Random;
 use replication::CoreLog;
 use replication::sync::Changed;
 use resp::{Args, OwnedBatch, Reply};
@@ -190,7 +188,7 @@ pub struct Engine {
     /// In a cluster: the slots that are served without a closer look.
     served: Option<Box<SlotSet>>,
     /// A source of randomness.
-    random: Random,
+    random: fastrand::Rng,
     /// The changes of the command that is running.
     effects: Effects,
     /// Who listens to what.
@@ -233,7 +231,7 @@ impl Engine {
             slow_entry: None,
             log: CoreLog::default(),
             gates: Gates::OPEN,
-            random: Random::new(seed),
+            random: fastrand::Rng::with_seed(seed),
             effects,
             snapshots: Snapshots::default(),
             exports: exports::Exports::default(),
@@ -532,7 +530,7 @@ impl Engine {
             facts,
             effects,
             now: *now,
-            random: &mut || random.bits(),
+            random: &mut || random.u64(..),
             first_key: found.first,
             later,
             may_take_steps: !how.at_once,

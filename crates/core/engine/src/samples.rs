@@ -12,7 +12,7 @@
 //! 1. A command counts for the slot of its first key. Its time is what INFO commandstats adds up.
 //! 2. A transaction counts as a whole, when EXEC has run, and so does a script. What replicas get counts command by command.
 
-use super::{Engine, Found, Random};
+use super::{Engine, Found};
 use commands::Run;
 use commands::table::Trait;
 use resp::{Args, Mark, Reply};
@@ -31,13 +31,19 @@ pub(crate) struct Samples {
     pub took_ns: u64,
     /// Whether the commands that run belong to a script or a transaction, which counts as a whole.
     pub in_whole: bool,
-    random: Random,
+    random: fastrand::Rng,
 }
 
 impl Samples {
     /// Draws samples from this seed.
     pub fn new(seed: u64) -> Samples {
-        Samples { left: 1, until_keys: 1, took_ns: 0, in_whole: false, random: Random::new(seed) }
+        Samples {
+            left: 1,
+            until_keys: 1,
+            took_ns: 0,
+            in_whole: false,
+            random: fastrand::Rng::with_seed(seed),
+        }
     }
 
     /// Whether the command that has just run is to be looked at.
@@ -57,8 +63,8 @@ impl Samples {
         if percentage >= 100 {
             return 1;
         }
-        // The number of trials until the first success. The top 53 bits make a number below one.
-        let chance = 1.0 - (self.random.bits() >> 11) as f64 / (1_u64 << 53) as f64;
+        // The number of trials until the first success.
+        let chance = 1.0 - self.random.f64();
         let trials = chance.ln() / (1.0 - percentage as f64 / 100.0).ln();
         trials as u32 + 1
     }

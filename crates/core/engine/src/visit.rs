@@ -61,7 +61,7 @@ impl Engine {
             logs,
             access,
             passed_ms: &|| stopwatch.since(begun) / 1_000_000,
-            random: &mut || random.bits(),
+            random: &mut || random.u64(..),
             exchanged: None,
             emptied: None,
         };

@@ -69,9 +69,7 @@ pub use crate::relocation::Relocation;
 pub use crate::replication::loading::MAX_STRING;
 pub use ::replication::log::Sealed;
 pub use commands::Now;
-pub use engine::{
-    BusLoad, Random, SNAPSHOT_AHEAD, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally,
-};
+pub use engine::{BusLoad, SNAPSHOT_AHEAD, SnapshotFormat, SnapshotPart, SnapshotState, SnapshotTally};
 pub use ids::ConnId;
 pub use message::Message;
 pub use message::tour::Cut;

@@ -1,18 +1,18 @@
 //! Pipelines over keys of several cores answer what one core answers.
 
 use crate::harness::{Node, key_of};
-use node::Random;
+use fastrand::Rng;
 
 const KEYS: [&str; 9] = ["a", "b", "c", "d", "e", "g", "i", "m", "k"];
 
 /// A command of random words, of which some are wrong.
-fn command(random: &mut Random) -> Vec<Vec<u8>> {
-    let mut key = || KEYS[random.below(KEYS.len() as u64) as usize].to_owned();
+fn command(random: &mut Rng) -> Vec<Vec<u8>> {
+    let mut key = || KEYS[random.u64(..KEYS.len() as u64) as usize].to_owned();
     let keys = |key: &mut dyn FnMut() -> String, count: u64| (0..count).map(|_| key()).collect::<Vec<_>>();
     let (one, other, several) = (key(), key(), keys(&mut key, 7));
-    let value = random.below(1_000).to_string();
-    let several = &several[..1 + random.below(7) as usize];
-    let words: Vec<String> = match random.below(20) {
+    let value = random.u64(..1_000).to_string();
+    let several = &several[..1 + random.u64(..7) as usize];
+    let words: Vec<String> = match random.u64(..20) {
         0..=2 => vec!["GET".into(), one],
         3..=4 => vec!["SET".into(), one, value],
         5 => vec!["INCR".into(), one],
@@ -28,7 +28,7 @@ fn command(random: &mut Random) -> Vec<Vec<u8>> {
         13 => [&["touch".to_owned()], several].concat(),
         14 => vec!["RENAME".into(), one, other],
         15 => vec!["PING".into()],
-        16 => vec!["SELECT".into(), random.below(2).to_string()],
+        16 => vec!["SELECT".into(), random.u64(..2).to_string()],
         17 => vec!["nonsense".into(), one],
         18 => vec!["STRLEN".into(), one],
         _ => vec!["FLUSHDB".into()],
@@ -39,11 +39,11 @@ fn command(random: &mut Random) -> Vec<Vec<u8>> {
 #[test]
 fn several_cores_answer_as_one() {
     for seed in 0..200 {
-        let mut random = Random::new(seed);
+        let mut random = Rng::with_seed(seed);
         let (mut one, mut several) = (Node::new(1), Node::new(2 + seed as u8 % 3));
         for _ in 0..20 {
             let pipeline: Vec<Vec<Vec<u8>>> =
-                (0..1 + random.below(40)).map(|_| command(&mut random)).collect();
+                (0..1 + random.u64(..40)).map(|_| command(&mut random)).collect();
             let words: Vec<Vec<&[u8]>> =
                 pipeline.iter().map(|words| words.iter().map(Vec::as_slice).collect()).collect();
             let pipeline: Vec<&[&[u8]]> = words.iter().map(Vec::as_slice).collect();

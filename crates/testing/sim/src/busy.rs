@@ -6,8 +6,8 @@
 //! waits.
 
 use crate::model::Op;
+use crate::random::Random;
 use crate::world::{Failure, KEYS, World};
-use node::Random;
 use slot::home_of;
 use std::collections::VecDeque;
 

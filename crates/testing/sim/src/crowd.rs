@@ -9,8 +9,8 @@
 
 use crate::history::Event;
 use crate::model::{Answer, Key, Op, Outcome};
+use crate::random::Random;
 use crate::world::{Failure, World, catch_panic};
-use node::Random;
 
 const TWINS: [Key; 3] = ["a", "b", "e"];
 const FIRST: Key = "i";

@@ -25,6 +25,7 @@ pub mod listeners;
 pub mod log;
 pub mod model;
 mod queues;
+mod random;
 pub mod results;
 mod shipping;
 pub mod world;

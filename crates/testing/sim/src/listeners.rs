@@ -9,8 +9,8 @@
 //! 4. A second subscriber gets the events of all writers in the same order as the first, also while both move between cores.
 
 use crate::model::{Key, Op, text};
+use crate::random::Random;
 use crate::world::{Failure, World, catch_panic, new_core_of};
-use node::Random;
 use state::facts::NodeFacts;
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -25,12 +25,13 @@ use crate::cut::{self, CUT};
 use crate::history::{Orders, linearize};
 use crate::model::{Key, Op};
 use crate::queues;
+use crate::random::Random;
 use commands::Now;
 use cross_core::order::Order;
 use hold::Hold;
 use node::{
-    ConnId, Core, FromControl, Message, Newcomer, Output, Random, Sealed, Setup, Share, Shipment, ToAdmin,
-    ToControl, ToReplication,
+    ConnId, Core, FromControl, Message, Newcomer, Output, Sealed, Setup, Share, Shipment, ToAdmin, ToControl,
+    ToReplication,
 };
 use state::facts::NodeFacts;
 use std::collections::{BTreeMap, VecDeque};

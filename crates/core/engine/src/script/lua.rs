@@ -59,7 +59,7 @@ impl Engine {
             (self.config.script_memory_limit(), server_of(self.config.announce_server()));
         let mut scripting = Box::new(Scripting::new(script::Setup { memory_limit, server }));
         // Otherwise all cores would draw the same numbers, and draw them again after SCRIPT FLUSH.
-        scripting.seed_random(self.random.bits());
+        scripting.seed_random(self.random.u64(..));
         scripting
     }
 }

@@ -5,7 +5,7 @@
 use super::hold::Hold;
 use super::{Failure, World, catch_panic};
 use crate::client::encode;
-use node::Random;
+use crate::random::Random;
 
 /// Two of the keys have one slot. The last is the destination that [`POLICY`] gives the first.
 const KEYS: [&str; 5] = ["a", "b", "e", "x{e}", "a_SUM_2"];

@@ -3,10 +3,11 @@
 use super::World;
 use crate::cut::CUT;
 use crate::model::text;
+use crate::random::Random;
 use apply::applier::{Applier, Rules, Step};
 use apply::load::Loader;
 use keyspace::Entry;
-use node::{FromControl, KeysHere, Random, ToReplication};
+use node::{FromControl, KeysHere, ToReplication};
 use replication::Merge;
 use replication::log::{Sealed, Unit};
 use state::replication::ReplicationFacts;

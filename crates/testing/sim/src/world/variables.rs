@@ -6,7 +6,7 @@
 use super::hold::Hold;
 use super::{Failure, World, catch_panic, new_core_of};
 use crate::client::encode;
-use node::Random;
+use crate::random::Random;
 use state::facts::NodeFacts;
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
-//! A small seeded generator (splitmix64): not for secrets.
+//! The generator (splitmix64) that turns a seed into a workload and an order of turns.
+//!
+//! Tests keep seeds for the faults that they have found. So the numbers must not change, and a library does not promise that.
 
 /// The generator.
 #[derive(Clone, Debug)]
