@@ -14,7 +14,6 @@
 //!    and may lose far less (`losses.rs`).
 //! 3. After each fault, a node has to be able to start from the disk, with what it has confirmed (`promises.rs`).
 
-mod adder;
 mod aside;
 mod atomic_moves;
 mod cache;

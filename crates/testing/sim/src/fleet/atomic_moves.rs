@@ -10,8 +10,8 @@
 //!
 //! The seed also chooses whether all slots of the source move, and whether the source or the target has a second job.
 
-use super::adder::{Added, Adder};
 use super::host::{Host, PORT};
+use super::writer::{Write, Writer};
 use super::{Fleet, PRIMARIES, SECOND_US};
 use migration::State;
 
@@ -98,14 +98,14 @@ impl Fleet {
         let source = self.random(PRIMARIES as u64) as usize;
         let target = [(source + 1) % PRIMARIES, PRIMARIES][self.random(2) as usize];
         let third = (source + 2) % PRIMARIES;
-        let mut adders: Vec<Adder> = [source, source, source, (source + 1) % PRIMARIES, third]
-            .map(|primary| self.adder_for(primary))
+        let mut writers: Vec<Writer> = [source, source, source, (source + 1) % PRIMARIES, third]
+            .map(|primary| self.writer_for(primary))
             .into();
-        self.run_load(&mut adders, 20 * BUSY_US, 10 * LAG_US, |_| false)?;
+        self.run_load(&mut writers, 20 * BUSY_US, 10 * LAG_US, |_| false)?;
 
         let ((side, step), fault) = match aim {
             Some(Aim::EarlyClaim) => {
-                ((Side::Source, State::Connecting), Fault::DiesHeard(target, adders[0].slot))
+                ((Side::Source, State::Connecting), Fault::DiesHeard(target, writers[0].slot()))
             }
             Some(Aim::UnheardTarget) => (
                 (Side::Source, [State::Connecting, State::FailoverGranted][usize::from(target == PRIMARIES)]),
@@ -115,41 +115,41 @@ impl Fleet {
         };
         let slots = match target == PRIMARIES && self.random(3) == 0 {
             true => slots_of(source),
-            false => (adders[0].slot.min(adders[1].slot), adders[0].slot.max(adders[1].slot)),
+            false => (writers[0].slot().min(writers[1].slot()), writers[0].slot().max(writers[1].slot())),
         };
         self.begin_move(source, slots, target)?;
         match self.random(4) {
-            0 => self.begin_move(third, (adders[4].slot, adders[4].slot), source)?,
-            1 => self.begin_move(third, (adders[4].slot, adders[4].slot), target)?,
+            0 => self.begin_move(third, (writers[4].slot(), writers[4].slot()), source)?,
+            1 => self.begin_move(third, (writers[4].slot(), writers[4].slot()), target)?,
             _ => {}
         }
         let watched = if side == Side::Source { source } else { target };
         let name = self.hosts[source].name.clone();
         let is_there = |fleet: &Fleet| fleet.state_of_move(watched, &name).is_some_and(|state| state >= step);
-        self.run_load(&mut adders, BUSY_US, SECOND_US, is_there)?;
+        self.run_load(&mut writers, BUSY_US, SECOND_US, is_there)?;
         let delay_us = self.random(2) * self.random(4_000);
-        self.run_load(&mut adders, BUSY_US, delay_us, |_| false)?;
+        self.run_load(&mut writers, BUSY_US, delay_us, |_| false)?;
 
         self.log(format!("{fault:?}, {delay_us} us after {step:?} on the {side:?}"));
         let fault_us = self.world.now_us();
-        self.make(fault, &mut adders)?;
+        self.make(fault, &mut writers)?;
         let length_us = [self.random(SECOND_US), self.random(LONG_US), LONG_US][self.random(3) as usize];
         let length_us = if aim.is_some() { LONG_US } else { length_us };
-        self.run_load(&mut adders, BUSY_US, LAG_US, |_| false)?;
-        self.run_load(&mut adders, CALM_US, length_us, |_| false)?;
+        self.run_load(&mut writers, BUSY_US, LAG_US, |_| false)?;
+        self.run_load(&mut writers, CALM_US, length_us, |_| false)?;
         if matches!(fault, Fault::Dies(_) | Fault::DiesUnheard(..) | Fault::DiesHeard(..))
             && length_us == LONG_US
         {
-            self.check_slots_are_served(&adders)?;
+            self.check_slots_are_served(&writers)?;
         }
         self.end_all_faults();
         let lossy_us = fault_us - LAG_US..self.world.now_us() + SECOND_US;
-        self.run_load(&mut adders, CALM_US, 4 * SECOND_US, |_| false)?;
+        self.run_load(&mut writers, CALM_US, 4 * SECOND_US, |_| false)?;
 
         self.settle()?;
         self.summary.moved += u64::from(self.owner_of(slots.0).is_some_and(|owner| owner % SHARDS != source));
         let victims = fault.victims();
-        self.check_added(&adders, |added| victims.contains(&added.host) && lossy_us.contains(&added.at_us))
+        self.check_added(&writers, |added| victims.contains(&added.host) && lossy_us.contains(&added.at_us))
     }
 
     /// Starts the nodes, and makes so many shards of them. Only the first three get slots.
@@ -175,12 +175,14 @@ impl Fleet {
         self.wait_until_healthy()
     }
 
-    /// Returns a client for a slot that a primary has at first.
-    fn adder_for(&self, primary: usize) -> Adder {
+    /// Returns a writer that adds keys to a slot that a primary has at first.
+    fn writer_for(&self, primary: usize) -> Writer {
         let ((first, last), database) =
             (slots_of(primary), self.random(self.settings.databases as u64) as usize);
-        let mut adders = std::iter::repeat_with(|| Adder::new(self.world.random(), database));
-        adders.find(|adder| (first..=last).contains(&adder.slot)).expect("it does not end")
+        let mut writers = std::iter::repeat_with(|| {
+            Writer::adding(&self.world, self.world.random(), database, &self.settings)
+        });
+        writers.find(|writer| (first..=last).contains(&writer.slot())).expect("it does not end")
     }
 
     fn any_fault(&self, source: usize, target: usize) -> Fault {
@@ -200,13 +202,13 @@ impl Fleet {
         }
     }
 
-    fn make(&mut self, fault: Fault, adders: &mut [Adder]) -> Result<(), String> {
+    fn make(&mut self, fault: Fault, writers: &mut [Writer]) -> Result<(), String> {
         self.summary.faults += 1;
         match fault {
             Fault::Dies(host) => self.end_process(host, self.any_crash()),
             Fault::DiesUnheard(host, other) => {
                 self.cut(host, other, true);
-                self.run_load(adders, BUSY_US, self.random(LAG_US), |_| false)?;
+                self.run_load(writers, BUSY_US, self.random(LAG_US), |_| false)?;
                 self.end_process(host, runtime::simulated::Crash::PowerLoss);
             }
             Fault::DiesHeard(host, slot) => {
@@ -215,7 +217,7 @@ impl Fleet {
                 let is_heard = |fleet: &Fleet| {
                     fleet.hosts[host + SHARDS].routing().is_some_and(|it| it.replicates(slot))
                 };
-                self.run_load(adders, 10 * BUSY_US, 3 * SECOND_US, is_heard)?;
+                self.run_load(writers, 10 * BUSY_US, 3 * SECOND_US, is_heard)?;
                 self.end_process(host, runtime::simulated::Crash::PowerLoss);
             }
             Fault::CutOff(hosts) => {
@@ -258,26 +260,29 @@ impl Fleet {
     /// Runs the cluster with its clients for so many microseconds, or until something is true.
     fn run_load(
         &mut self,
-        adders: &mut [Adder],
+        writers: &mut [Writer],
         pause_us: u64,
         us: u64,
         is_over: impl Fn(&Fleet) -> bool,
     ) -> Result<(), String> {
         let end_us = self.world.now_us() + us;
         while self.world.now_us() < end_us && !is_over(self) {
-            adders.iter_mut().for_each(|adder| adder.turn(&self.world, &self.hosts, pause_us));
-            self.step(adders.iter().map(|adder| adder.due_us).fold(end_us, u64::min))?;
+            for writer in writers.iter_mut() {
+                writer.pause_us = pause_us;
+                writer.turn(&self.world, &mut self.hosts);
+            }
+            self.step(writers.iter().map(Writer::deadline_us).fold(end_us, u64::min))?;
         }
         Ok(())
     }
 
     /// Rule 3.
-    fn check_slots_are_served(&self, adders: &[Adder]) -> Result<(), String> {
-        let is_served = |adder: &&Adder| {
-            adder.added.last().is_some_and(|added| added.at_us + 2 * SECOND_US > self.world.now_us())
+    fn check_slots_are_served(&self, writers: &[Writer]) -> Result<(), String> {
+        let is_served = |writer: &&Writer| {
+            writer.written.values().flatten().any(|added| added.at_us + 2 * SECOND_US > self.world.now_us())
         };
-        match adders.iter().find(|adder| !is_served(adder)) {
-            Some(adder) => Err(format!("nobody serves slot {} while a node is dead", adder.slot)),
+        match writers.iter().find(|writer| !is_served(writer)) {
+            Some(writer) => Err(format!("nobody serves slot {} while a node is dead", writer.slot())),
             None => Ok(()),
         }
     }
@@ -297,20 +302,29 @@ impl Fleet {
     }
 
     /// Rule 2.
-    fn check_added(&mut self, adders: &[Adder], may_be_lost: impl Fn(&Added) -> bool) -> Result<(), String> {
-        for adder in adders {
-            let owner = self.owner_of(adder.slot).ok_or_else(|| format!("nobody has slot {}", adder.slot))?;
+    fn check_added(
+        &mut self,
+        writers: &[Writer],
+        may_be_lost: impl Fn(&Write) -> bool,
+    ) -> Result<(), String> {
+        for writer in writers {
+            let owner =
+                self.owner_of(writer.slot()).ok_or_else(|| format!("nobody has slot {}", writer.slot()))?;
             let values = self.hosts[owner].values();
-            let lost: Vec<&Added> =
-                adder.added.iter().filter(|added| !values.contains_key(&added.key)).collect();
+            let lost: Vec<&Write> = writer
+                .written
+                .iter()
+                .filter(|(key, _)| !values.contains_key(*key))
+                .flat_map(|(_, writes)| writes)
+                .collect();
             if let Some(added) = lost.iter().find(|added| !may_be_lost(added)) {
                 return Err(format!(
                     "a write is lost: host {owner} has slot {} without {added:?}, and {} more",
-                    adder.slot,
+                    writer.slot(),
                     lost.len() - 1
                 ));
             }
-            self.summary.acknowledged += adder.added.len() as u64;
+            self.summary.acknowledged += writer.written.len() as u64;
             self.summary.lost += lost.len() as u64;
         }
         Ok(())

@@ -20,9 +20,8 @@ impl Fleet {
                 self.pass(self.random(20_000))?;
             }
             let written = self.writers.iter().flat_map(|writer| &writer.written);
-            let last: Vec<_> = written
-                .filter_map(|(key, written)| Some((key.clone(), written.acknowledged.last()?.0)))
-                .collect();
+            let last: Vec<_> =
+                written.filter_map(|(key, written)| Some((key.clone(), written.last()?.value))).collect();
             self.summary.faults += 1;
             self.crash(0, Crash::Killed);
             let found = self.values_after(0, Crash::Killed)?;

@@ -9,7 +9,7 @@
 //! 2. A single fault loses no write that was acknowledged more than [`LAG_US`] before it.
 
 use super::Fleet;
-use super::writer::Written;
+use super::writer::Write;
 use std::collections::BTreeMap;
 
 /// How far a replica may be behind its primary without faults, microseconds.
@@ -89,10 +89,9 @@ impl Fleet {
     pub(super) fn secured_values(&self) -> BTreeMap<String, u64> {
         let until = self.world.now_us() - LAG_US;
         let held = |key: &str| self.holdings.newest.get(key).map_or(0, |(value, _)| *value);
-        let last = |(key, written): (&String, &Written)| {
-            let mut acknowledged = written.acknowledged.iter().rev();
-            let last = acknowledged.find(|(value, at)| *at <= until && *value <= held(key));
-            last.map(|(value, _)| (key.clone(), *value))
+        let last = |(key, written): (&String, &Vec<Write>)| {
+            let last = written.iter().rfind(|write| write.at_us <= until && write.value <= held(key));
+            last.map(|write| (key.clone(), write.value))
         };
         self.writers.iter().flat_map(|writer| writer.written.iter()).filter_map(last).collect()
     }
@@ -112,8 +111,8 @@ impl Fleet {
 
     /// Counts the acknowledged writes, and those of them that are lost.
     pub(super) fn count_lost(&mut self) -> Result<(), String> {
-        let values = |(key, written): (&String, &Written)| {
-            (key.clone(), written.acknowledged.iter().map(|(value, _)| *value).collect::<Vec<u64>>())
+        let values = |(key, written): (&String, &Vec<Write>)| {
+            (key.clone(), written.iter().map(|write| write.value).collect::<Vec<u64>>())
         };
         let written = self.writers.iter().flat_map(|writer| writer.written.iter());
         for (key, acknowledged) in written.map(values).collect::<Vec<_>>() {

@@ -3,6 +3,7 @@
 //! ```text
 //!     key:<writer>:<number>           single keys: SET, alone or in a pipeline that reads them again
 //!     {pair:<writer>:<number>}:a, :b  a pair for MSET, one for transactions, one for scripts
+//!     db<database>{<tag>}<value>      a new key for each value, if the writer adds keys: SET
 //! ```
 //!
 //! Both keys of a pair get the same value at once. Outside of a cluster they have no hash tag, so they may be on two cores.
@@ -41,6 +42,8 @@ pub(super) struct Keys {
     pub is_cluster: bool,
     /// The writer's database, if there are several.
     pub database: Option<usize>,
+    /// The hash tag of a writer that adds keys. Its only group has another key for each value, so no write hides an earlier loss.
+    pub tag: Option<u64>,
 }
 
 /// Returns the database to which a key belongs.
@@ -63,8 +66,11 @@ pub(super) fn is_single(group: usize) -> bool {
 }
 
 impl Keys {
-    /// Returns the one or two keys of a group.
-    pub fn of(&self, group: usize) -> Vec<String> {
+    /// Returns the one or two keys of a group that get this value.
+    pub fn of(&self, group: usize, value: u64) -> Vec<String> {
+        if let Some(tag) = self.tag {
+            return vec![format!("db{}{{{tag}}}{value}", self.database.unwrap_or(0))];
+        }
         let prefix = self.database.map(|database| format!("db{database}{{{group}}}")).unwrap_or_default();
         if is_single(group) {
             return vec![format!("{prefix}key:{}:{group}", self.writer)];
@@ -75,7 +81,7 @@ impl Keys {
 
     /// Returns the commands that give the keys of a group this value.
     pub fn write(&self, group: usize, value: u64) -> Request {
-        let (keys, value, written) = (self.of(group), value.to_string(), Meaning::Written(group));
+        let (keys, value, written) = (self.of(group, value), value.to_string(), Meaning::Written(group));
         match group.checked_sub(SINGLES) {
             None => vec![command(&["SET", &keys[0], &value], written)],
             Some(0) => vec![command(&["MSET", &keys[0], &value, &keys[1], &value], written)],
@@ -92,7 +98,8 @@ impl Keys {
     /// Returns a pipeline that writes these groups, and then reads them.
     pub fn pipeline(&self, groups: &[usize], value: u64) -> Request {
         let writes = groups.iter().flat_map(|&group| self.write(group, value));
-        let reads = groups.iter().map(|&group| command(&["GET", &self.of(group)[0]], Meaning::Read(group)));
+        let reads =
+            groups.iter().map(|&group| command(&["GET", &self.of(group, value)[0]], Meaning::Read(group)));
         writes.chain(reads).collect()
     }
 }

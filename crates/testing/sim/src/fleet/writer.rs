@@ -1,4 +1,6 @@
 //! A client that writes, follows redirections, tries again after a timeout, and remembers the acknowledged values.
+//!
+//! A writer overwrites some keys on all primaries, or it adds new keys to one slot. `request.rs` has the keys and the commands.
 
 use super::connection::Connection;
 use super::host::Host;
@@ -10,12 +12,15 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// How long a writer waits for its answers, microseconds.
 const PATIENCE_US: u64 = 2_000_000;
+/// The same for a writer that adds keys. Its slot counts as not served after two seconds without a write.
+const ADDING_PATIENCE_US: u64 = 1_000_000;
 
-/// The writes to one key.
-#[derive(Default)]
-pub(super) struct Written {
-    /// The acknowledged values, each with the time.
-    pub acknowledged: Vec<(u64, u64)>,
+/// A write that a host has acknowledged.
+#[derive(Debug)]
+pub(super) struct Write {
+    pub value: u64,
+    pub host: usize,
+    pub at_us: u64,
 }
 
 /// A request that is not answered yet.
@@ -40,8 +45,9 @@ pub(super) struct Writer {
     keys: Keys,
     /// The command that waits until writes are on the disk, and one in how many requests ends with it.
     sync: (&'static [&'static str], u64),
-    /// The pause after each answer, microseconds.
-    pause_us: u64,
+    /// The pause after each answer, microseconds. A writer that adds keys draws each pause up to this length.
+    pub pause_us: u64,
+    patience_us: u64,
     /// The value of the last request. Each value is greater than all before.
     value: u64,
     asked: Option<Asked>,
@@ -51,8 +57,8 @@ pub(super) struct Writer {
     /// The host of each group, as the last reply told it.
     known: BTreeMap<usize, usize>,
     pause_until_us: u64,
-    /// The writes to each key.
-    pub written: BTreeMap<String, Written>,
+    /// The acknowledged writes to each key, in their order.
+    pub written: BTreeMap<String, Vec<Write>>,
     is_stopped: bool,
 }
 
@@ -63,12 +69,14 @@ impl Writer {
                 writer: number,
                 is_cluster: settings.is_cluster,
                 database: (settings.databases > 1).then_some(number % settings.databases),
+                tag: None,
             },
             sync: match settings.appendfsync {
                 Some(_) => (&["WAITAOF", "1", "0", "1200"], 32),
                 None => (&["SAVE"], 256),
             },
             pause_us,
+            patience_us: PATIENCE_US,
             value: 0,
             asked: None,
             redirected: None,
@@ -78,6 +86,22 @@ impl Writer {
             written: BTreeMap::new(),
             is_stopped: false,
         }
+    }
+
+    /// Returns a writer that adds keys with this hash tag. Their slot must not move key by key.
+    pub fn adding(world: &World, tag: u64, database: usize, settings: &Settings) -> Writer {
+        let mut writer = Writer::new(world, 0, 0, settings);
+        (writer.keys.tag, writer.keys.database) = (Some(tag), Some(database));
+        Writer { patience_us: ADDING_PATIENCE_US, ..writer }
+    }
+
+    /// Returns the slot of the first group. A writer that adds keys has no other one.
+    pub fn slot(&self) -> u16 {
+        slot::slot_of(self.keys.of(0, 0)[0].as_bytes()).get()
+    }
+
+    fn adds_keys(&self) -> bool {
+        self.keys.tag.is_some()
     }
 
     /// Stops writing, and closes the connection.
@@ -90,7 +114,7 @@ impl Writer {
     pub fn deadline_us(&self) -> u64 {
         match &self.asked {
             _ if self.is_stopped => u64::MAX,
-            Some(asked) => asked.sent_us + PATIENCE_US,
+            Some(asked) => asked.sent_us + self.patience_us,
             None => self.pause_until_us,
         }
     }
@@ -118,9 +142,12 @@ impl Writer {
             let asking = command(&["ASKING"], Meaning::Nothing);
             return ([asking].into_iter().chain(self.keys.write(group, self.value)).collect(), host);
         }
-        let group = self.value as usize % GROUPS;
+        let group = if self.adds_keys() { 0 } else { self.value as usize % GROUPS };
         let host =
             self.known.get(&group).copied().unwrap_or_else(|| world.random_below(hosts as u64) as usize);
+        if self.adds_keys() {
+            return (self.keys.write(group, self.value), host);
+        }
         let is_there = |other: &usize| *other == group || self.known.get(other) == Some(&host);
         let mut request = match world.random_below(8) {
             0 => self.keys.pipeline(&(0..GROUPS).filter(is_there).collect::<Vec<_>>(), self.value),
@@ -168,9 +195,13 @@ impl Writer {
                 answer => self.learn(world, (meaning, answer), &mut asked, &mut link, hosts),
             }
         }
-        let is_over = link.connection.is_over() || world.now_us() >= asked.sent_us + PATIENCE_US;
+        let is_over = link.connection.is_over() || world.now_us() >= asked.sent_us + self.patience_us;
         match (asked.awaited.is_empty(), is_over) {
-            (true, _) => (self.link, self.pause_until_us) = (Some(link), world.now_us() + self.pause_us),
+            (true, _) => {
+                let pause_us =
+                    if self.adds_keys() { 1 + world.random_below(self.pause_us) } else { self.pause_us };
+                (self.link, self.pause_until_us) = (Some(link), world.now_us() + pause_us);
+            }
             (false, true) => self.give_up(world, link.host),
             (false, false) => (self.link, self.asked) = (Some(link), Some(asked)),
         }
@@ -195,12 +226,20 @@ impl Writer {
             {
                 asked.done.push(group);
                 self.known.entry(group).or_insert(link.host);
-                for key in self.keys.of(group) {
-                    if promises.by_each_reply_from_us.is_some_and(|from_us| asked.sent_us > from_us) {
+                // Now and then a client comes that knows nothing, so that a node which wrongly serves the slot gets writes.
+                if self.adds_keys() && world.random_below(8) == 0 {
+                    self.known.clear();
+                }
+                // Added keys are looked for at the owner of their slot, and not on the disk of this host.
+                let is_promised = !self.adds_keys()
+                    && promises.by_each_reply_from_us.is_some_and(|from_us| asked.sent_us > from_us);
+                for key in self.keys.of(group, self.value) {
+                    if is_promised {
                         promises.add(&key, self.value, asked.sent_us);
                     }
                     link.unsynced.insert(key.clone(), (self.value, asked.sent_us));
-                    self.written.entry(key).or_default().acknowledged.push((self.value, world.now_us()));
+                    let write = Write { value: self.value, host: link.host, at_us: world.now_us() };
+                    self.written.entry(key).or_default().push(write);
                 }
             }
             (Meaning::Read(group), Answer::Bulk(value))
@@ -221,6 +260,10 @@ impl Writer {
     /// Notes an error. A refused value was not written, and is not tried again. The next one goes to the host in the error.
     fn learn_of_refusal(&mut self, meaning: Meaning, error: &str, hosts: &[Host]) {
         let (Meaning::Queued(group) | Meaning::Written(group)) = meaning else { return };
+        assert!(
+            !(self.adds_keys() && error.starts_with("ASK")),
+            "a host answers {error}, and no slot moves key by key"
+        );
         let parts: Vec<&str> = error.split(' ').collect();
         let to = parts.get(2).and_then(|address| address.parse().ok());
         match (parts[0], hosts.iter().position(|host| Some(host.address()) == to)) {
