@@ -22,6 +22,7 @@
 pub mod backup;
 pub mod check;
 mod client;
+mod error_codes;
 pub mod export;
 pub mod init;
 mod input;
@@ -32,6 +33,7 @@ pub mod mirror;
 mod names;
 mod native_reader;
 mod output;
+mod pipeline;
 mod progress;
 mod rdb_writer;
 pub mod rebalance;

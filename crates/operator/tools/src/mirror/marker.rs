@@ -9,10 +9,12 @@
 //!    notices the writes of applications.
 
 use super::Options;
-use super::fault::{Fault, Step, code};
+use super::fault::{Fault, Step};
 use super::lineage::Lineage;
-use super::nodes::{Changes, Info, Listing, Pipeline, Side};
+use super::nodes::{Changes, Info, Listing, Side};
 use super::tally::{Count, Tally, Writers};
+use crate::error_codes::code;
+use crate::pipeline::Pipeline;
 use crate::restore::payloads::now_ms;
 use resp::{Response, write_command};
 use serde::{Deserialize, Serialize};

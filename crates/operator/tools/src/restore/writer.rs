@@ -14,10 +14,11 @@ use super::outcome::Outcome;
 use super::payloads::{Existing, Payloads, now_ms};
 use crate::client::{Address, Client, Login};
 use crate::members::Primary;
+use crate::pipeline::{Nodes, Pipeline};
 use rdb::file::Entry;
 use resp::{Response, write_command};
 use slot::{SLOT_COUNT, Slot};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{HashMap, hash_map};
 use std::error::Error;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
@@ -59,6 +60,9 @@ struct Item {
     /// The command for Valkey, if it needs another one.
     for_valkey: Option<Vec<u8>>,
 }
+
+/// The node that gets a key, whether ASKING goes before it, and the key.
+type Attempt = (usize, bool, Item);
 
 /// Keys of one database.
 #[derive(Default)]
@@ -178,6 +182,8 @@ struct Writer {
     homes: Vec<usize>,
     /// The connections that are open.
     connections: HashMap<usize, Connection>,
+    /// Why a connection is broken. That ends the thread.
+    lost: Option<String>,
     outcome: Outcome,
 }
 
@@ -210,6 +216,7 @@ impl Writer {
             addresses: target.homes.iter().map(|primary| primary.address.clone()).collect(),
             homes,
             connections: HashMap::new(),
+            lost: None,
             outcome: Outcome::default(),
         }
     }
@@ -228,39 +235,27 @@ impl Writer {
     fn write(&mut self, database: u64, items: Vec<Item>) -> Result<(), Box<dyn Error>> {
         let began = Instant::now();
         let homes = &self.homes;
-        let mut left: Vec<(usize, bool, Item)> =
+        let mut left: Vec<Attempt> =
             items.into_iter().map(|item| (homes[item.slot.index()], false, item)).collect();
         while !left.is_empty() {
             if began.elapsed() > PATIENCE {
                 left.iter().for_each(|(.., item)| self.outcome.fail(&item.key, NOT_SERVED));
                 return Ok(());
             }
-            let mut by_node: BTreeMap<usize, Vec<(bool, Item)>> = BTreeMap::new();
-            for (node, asks, item) in left.drain(..) {
-                by_node.entry(node).or_default().push((asks, item));
-            }
-            let mut sent = Vec::new();
-            for (node, items) in by_node {
-                match self.select(node, database)? {
-                    None => {
-                        self.send(node, &items)?;
-                        sent.push((node, items));
+            for ((node, asks, item), reply) in self.send(database, std::mem::take(&mut left))? {
+                let Response::Error(error) = reply else {
+                    self.outcome.restored += 1;
+                    continue;
+                };
+                match self.after_error(node, error)? {
+                    Next::Done => {}
+                    Next::Failed(error) => self.outcome.fail(&item.key, &error),
+                    Next::Again => left.push((node, asks, item)),
+                    Next::Moved(to) => {
+                        self.homes[item.slot.index()] = to;
+                        left.push((to, false, item));
                     }
-                    Some(error) => items.iter().for_each(|(_, item)| self.outcome.fail(&item.key, &error)),
-                }
-            }
-            for (node, items) in sent {
-                for (asks, item) in items {
-                    match self.read(node, asks)? {
-                        Next::Done => {}
-                        Next::Failed(error) => self.outcome.fail(&item.key, &error),
-                        Next::Again => left.push((node, asks, item)),
-                        Next::Moved(to) => {
-                            self.homes[item.slot.index()] = to;
-                            left.push((to, false, item));
-                        }
-                        Next::Ask(to) => left.push((to, true, item)),
-                    }
+                    Next::Ask(to) => left.push((to, true, item)),
                 }
             }
             if !left.is_empty() {
@@ -327,29 +322,37 @@ impl Writer {
         self.connections.get_mut(&node).expect("it was connected before")
     }
 
-    fn send(&mut self, node: usize, items: &[(bool, Item)]) -> Result<(), Box<dyn Error>> {
-        let (connection, mut commands) = (self.connection(node), Vec::new());
-        for (asks, item) in items {
-            if *asks {
-                write_command(&mut commands, ["ASKING"]);
+    /// Sends keys in one pipeline, and returns them with their replies. A key whose node lacks the database is noted as failed, and
+    /// left out. Fails if a connection breaks.
+    fn send(
+        &mut self,
+        database: u64,
+        attempts: Vec<Attempt>,
+    ) -> Result<Vec<(Attempt, Response)>, Box<dyn Error>> {
+        let (mut pipeline, mut refusals, mut sent) =
+            (Pipeline::in_database(database), HashMap::new(), Vec::new());
+        for (node, asks, item) in attempts {
+            let refusal = match refusals.entry(node) {
+                hash_map::Entry::Occupied(known) => known.into_mut(),
+                hash_map::Entry::Vacant(unknown) => unknown.insert(self.select(node, database)?),
+            };
+            if let Some(error) = refusal {
+                self.outcome.fail(&item.key, error);
+                continue;
             }
-            let for_valkey = item.for_valkey.as_ref().filter(|_| connection.formats.is_valkey);
-            commands.extend_from_slice(for_valkey.unwrap_or(&item.command));
+            if asks {
+                write_command(pipeline.push(node, database, false), ["ASKING"]);
+            }
+            let for_valkey = item.for_valkey.as_ref().filter(|_| self.connection(node).formats.is_valkey);
+            pipeline.push(node, database, true).extend_from_slice(for_valkey.unwrap_or(&item.command));
+            sent.push((node, asks, item));
         }
-        connection.client.send(&commands)
-    }
-
-    /// Reads the reply for a key.
-    fn read(&mut self, node: usize, asks: bool) -> Result<Next, Box<dyn Error>> {
-        let client = &mut self.connection(node).client;
-        if asks {
-            client.read()?;
+        let mut replies = Vec::new();
+        pipeline.run(self, |is_for_key, reply| replies.extend(is_for_key.then_some(reply)));
+        match self.lost.take() {
+            Some(why) => Err(why.into()),
+            None => Ok(sent.into_iter().zip(replies).collect()),
         }
-        let Response::Error(error) = client.read()? else {
-            self.outcome.restored += 1;
-            return Ok(Next::Done);
-        };
-        self.after_error(node, error)
     }
 
     /// Returns what is to be done with a key for which a node has answered with this error.
@@ -382,5 +385,16 @@ impl Writer {
             self.addresses.push(address);
             self.addresses.len() - 1
         })
+    }
+}
+
+impl Nodes for Writer {
+    fn link(&mut self, node: usize) -> (&mut Client, bool) {
+        let Connection { client, formats, .. } = self.connection(node);
+        (client, formats.is_valkey)
+    }
+
+    fn handle_loss(&mut self, _: usize, why: &str) {
+        self.lost.get_or_insert_with(|| why.to_owned());
     }
 }

@@ -8,7 +8,8 @@
 
 use super::spool::{Room, Spool};
 use crate::client::{ANSWER_WITHIN, Address, Client, Login};
-use crate::mirror::fault::{Fault, Step, code};
+use crate::error_codes::code;
+use crate::mirror::fault::{Fault, Step};
 use crate::mirror::nodes::{Info, Node};
 use replication::{Event, Greeting, Link, LinkError, ReplicationId, acknowledgement};
 use resp::Response;

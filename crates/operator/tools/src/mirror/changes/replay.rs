@@ -12,8 +12,9 @@ use super::stream::Commands;
 use crate::mirror::fault::{Fault, Step};
 use crate::mirror::key::Key;
 use crate::mirror::marker::{self, Marker};
-use crate::mirror::nodes::{Listing, Pipeline, Side};
+use crate::mirror::nodes::{Listing, Side};
 use crate::mirror::tracker::{Tracker, Verdict};
+use crate::pipeline::Pipeline;
 use crate::terminal::printable;
 use resp::{Response, write_command};
 use slot::{Slot, SlotSet};
@@ -357,7 +358,7 @@ impl Replay<'_> {
         // The shortest time to live among the keys of the next write.
         let mut shortest_ms: Option<i64> = None;
         let (began, mut has_doubts) = (Instant::now(), false);
-        outgoing.pipeline.run(target, |tag, reply| match (tag, &reply) {
+        outgoing.pipeline.run(*target, |tag, reply| match (tag, &reply) {
             (Tag::TimeToLive, Response::Integer(-1)) => {}
             (Tag::TimeToLive, Response::Integer(ms)) => {
                 shortest_ms = Some(shortest_ms.unwrap_or(*ms).min(*ms))

@@ -3,12 +3,14 @@
 use super::crowding::Crowding;
 use super::dumps::{self, Dump};
 use super::equality::has_only_expired_fields;
+use crate::error_codes::{LOST, code};
 use crate::mirror::changes::Expiries;
-use crate::mirror::fault::{Fault, LOST, Step, code};
+use crate::mirror::fault::{Fault, Step};
 use crate::mirror::key::Key;
 use crate::mirror::marker::{self, Marker};
-use crate::mirror::nodes::{Pipeline, Side};
+use crate::mirror::nodes::Side;
 use crate::mirror::tracker::Tracker;
+use crate::pipeline::Pipeline;
 use crate::restore::large::{EVICTED, Failure, Large, Written};
 use crate::restore::payloads::{Existing, Payloads, now_ms};
 use rdb::file::{Entry, Usage};

@@ -1,10 +1,12 @@
 //! Reads keys of either side with DUMP.
 
+use crate::error_codes::{LOST, NO_DATABASE, code};
 use crate::key_reader::reading_limits;
-use crate::mirror::fault::{Fault, LOST, NO_DATABASE, Step, code};
+use crate::mirror::fault::{Fault, Step};
 use crate::mirror::key::Key;
-use crate::mirror::nodes::{Info, Pipeline, Side};
+use crate::mirror::nodes::{Info, Side};
 use crate::mirror::tracker::Between;
+use crate::pipeline::Pipeline;
 use crate::restore::payloads::now_ms;
 use rdb::{Limits, Value};
 use resp::{Response, write_command};

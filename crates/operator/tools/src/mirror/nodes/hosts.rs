@@ -3,8 +3,9 @@
 use super::side::{SURVEY_WITHIN, ask_sentinel};
 use super::{Info, Url};
 use crate::client::{Address, Client};
+use crate::error_codes::is_passing;
 use crate::members::primaries;
-use crate::mirror::fault::{Fault, Step, is_passing};
+use crate::mirror::fault::{Fault, Step};
 use std::collections::BTreeSet;
 
 /// What the hosts of a URL have answered.

@@ -5,15 +5,18 @@
 //! 2. After a broken connection, a redirect or the like, the side is in *trouble*, and takes no commands until a survey succeeds.
 
 use super::hosts::Hosts;
-use super::{Info, Pipeline, Url};
+use super::{Info, Url};
 use crate::client::{ANSWER_WITHIN, Address, Client};
+use crate::error_codes::{LOST, NO_DATABASE, concerns_node};
 use crate::members::{self, Primary, ranges};
 use crate::mirror::fault::{Fault, Step};
+use crate::pipeline::{Nodes, Pipeline};
 use crate::restore::abilities::{Formats, Limits, setting};
 use crate::terminal::printable;
 use resp::{Response, write_command};
 use slot::{SLOT_COUNT, Slot, SlotSet};
 use std::collections::{BTreeMap, VecDeque};
+use std::error::Error;
 use std::time::Duration;
 
 /// How long a survey waits for a node. A frozen primary is replaced meanwhile.
@@ -47,11 +50,11 @@ pub struct Node {
     pub compacts_new_series: bool,
 }
 
-pub(super) struct Connection {
+struct Connection {
     /// Between two pipelines, database 0 is selected.
-    pub client: Client,
+    client: Client,
     /// The highest database that the node is known to have.
-    pub highest_database: u64,
+    highest_database: u64,
     limits: Limits,
     crosses_slots: bool,
     compacts_new_series: bool,
@@ -189,12 +192,7 @@ impl Side {
         self.set_trouble(why);
     }
 
-    /// Lets the next survey count the slots of a node as lost.
-    pub(super) fn spoil(&mut self, node: usize) {
-        self.spoiled.union_with(&self.nodes[node].slots);
-    }
-
-    pub(super) fn connection(&mut self, node: usize) -> Option<&mut Connection> {
+    fn connection(&mut self, node: usize) -> Option<&mut Connection> {
         self.connections.get_mut(&self.nodes[node].address)
     }
 
@@ -405,6 +403,47 @@ impl Side {
             self.connections.insert(address.clone(), connection);
         }
         Ok(self.connections.get_mut(address).expect("the connection was just made"))
+    }
+}
+
+impl Nodes for Side {
+    /// Refuses in trouble, and if a SELECT would fail and leave the commands in another database.
+    fn refusal(&mut self, node: usize, highest_database: u64) -> Result<Option<String>, Box<dyn Error>> {
+        if let Some(why) = self.trouble() {
+            return Ok(Some(format!("{LOST} {why}")));
+        }
+        let connection = self.connection(node).ok_or("not connected")?;
+        if highest_database > connection.highest_database {
+            match connection.client.try_call(&["SELECT", &highest_database.to_string()])? {
+                Response::Error(error) if error.starts_with("ERR") => {
+                    return Ok(Some(format!("{NO_DATABASE} {error}")));
+                }
+                Response::Error(error) => return Ok(Some(error)),
+                _ => connection.client.call(&["SELECT", "0"])?,
+            };
+            connection.highest_database = highest_database;
+        }
+        Ok(None)
+    }
+
+    fn link(&mut self, node: usize) -> (&mut Client, bool) {
+        let is_valkey = self.nodes[node].formats.is_valkey;
+        (&mut self.connection(node).expect("a node that has not refused is connected").client, is_valkey)
+    }
+
+    fn handle_error(&mut self, node: usize, error: &str) {
+        if concerns_node(error) {
+            self.set_trouble(&format!("{} answers: {error}", self.nodes[node].address));
+        }
+    }
+
+    /// Lets the next survey count the slots of the node as lost.
+    fn handle_wrong_database(&mut self, node: usize) {
+        self.spoiled.union_with(&self.nodes[node].slots);
+    }
+
+    fn handle_loss(&mut self, node: usize, why: &str) {
+        self.disconnect(node, why);
     }
 }
 

@@ -2,12 +2,35 @@
 //!
 //! Every tag gets a reply, in the order of the commands. A broken connection is an error reply with the code [`LOST`].
 
-use super::Side;
-use crate::mirror::fault::{LOST, NO_DATABASE, concerns_node, is_passing};
+use crate::client::Client;
+use crate::error_codes::{LOST, is_passing};
 use resp::{Response, write_command};
 use std::error::Error;
 
+/// The numbered nodes to which a pipeline is sent.
+pub trait Nodes {
+    /// Returns the error reply that stands for all replies of a node, if the node cannot take commands for databases up to this
+    /// one. Fails if its connection is broken.
+    fn refusal(&mut self, _node: usize, _highest_database: u64) -> Result<Option<String>, Box<dyn Error>> {
+        Ok(None)
+    }
+
+    /// Returns the connection to a node that has not refused, and whether that node is Valkey.
+    fn link(&mut self, node: usize) -> (&mut Client, bool);
+
+    /// Takes note of an error reply.
+    fn handle_error(&mut self, _node: usize, _error: &str) {}
+
+    /// Notes that a SELECT has failed, so that commands may have run in a wrong database. The connection is lost afterwards.
+    fn handle_wrong_database(&mut self, _node: usize) {}
+
+    /// Notes that a connection cannot be used any more.
+    fn handle_loss(&mut self, node: usize, why: &str);
+}
+
 pub struct Pipeline<T> {
+    /// The database that the connections have selected before and after the pipeline.
+    database: u64,
     lanes: Vec<Lane>,
     /// The node and the database of each reply that will come.
     awaited: Vec<(usize, u64, Awaited<T>)>,
@@ -34,11 +57,16 @@ enum Awaited<T> {
 
 impl<T> Default for Pipeline<T> {
     fn default() -> Pipeline<T> {
-        Pipeline { lanes: Vec::new(), awaited: Vec::new(), transaction: None }
+        Pipeline::in_database(0)
     }
 }
 
 impl<T> Pipeline<T> {
+    /// Returns a pipeline for connections that have selected this database. The default is database 0.
+    pub fn in_database(database: u64) -> Pipeline<T> {
+        Pipeline { database, lanes: Vec::new(), awaited: Vec::new(), transaction: None }
+    }
+
     /// Returns the buffer to which the caller appends exactly one command. In a transaction, the node and the database are
     /// those of [`Pipeline::begin`].
     pub fn push(&mut self, node: usize, database: u64, tag: T) -> &mut Vec<u8> {
@@ -73,7 +101,7 @@ impl<T> Pipeline<T> {
 
     fn select(&mut self, node: usize, database: u64) {
         if self.lanes.len() <= node {
-            self.lanes.resize_with(node + 1, Lane::default);
+            self.lanes.resize_with(node + 1, || Lane { database: self.database, ..Lane::default() });
         }
         let lane = &mut self.lanes[node];
         if lane.database != database {
@@ -84,23 +112,19 @@ impl<T> Pipeline<T> {
     }
 
     /// Sends all commands, and calls `each` with their replies.
-    pub fn run(mut self, side: &mut Side, mut each: impl FnMut(T, Response)) {
+    pub fn run(mut self, nodes: &mut impl Nodes, mut each: impl FnMut(T, Response)) {
         self.end();
-        (0..self.lanes.len()).for_each(|node| self.select(node, 0));
+        (0..self.lanes.len()).for_each(|node| self.select(node, self.database));
         for (node, lane) in self.lanes.iter_mut().enumerate().filter(|(_, lane)| !lane.bytes.is_empty()) {
-            lane.failure = match side.trouble() {
-                Some(why) => Some(format!("{LOST} {why}")),
-                None => {
-                    lane.send(side, node).unwrap_or_else(|error| Some(lose(side, node, &error.to_string())))
-                }
-            };
+            lane.failure =
+                lane.send(nodes, node).unwrap_or_else(|error| Some(lose(nodes, node, &error.to_string())));
         }
         for (node, database, awaited) in self.awaited {
             let lane = &mut self.lanes[node];
-            match (awaited, lane.read(side, node, database)) {
+            match (awaited, lane.read(nodes, node, database)) {
                 (Awaited::Select, Response::Error(error)) if lane.failure.is_none() => {
-                    side.spoil(node);
-                    lane.failure = Some(lose(side, node, &error));
+                    nodes.handle_wrong_database(node);
+                    lane.failure = Some(lose(nodes, node, &error));
                 }
                 (Awaited::Select | Awaited::Queued, _) => {}
                 (Awaited::Reply(tag), reply) => each(tag, reply),
@@ -121,23 +145,15 @@ impl<T> Pipeline<T> {
 }
 
 impl Lane {
-    /// Sends the commands. Returns an error reply instead if a SELECT would fail, and leave them in another database.
-    fn send(&mut self, side: &mut Side, node: usize) -> Result<Option<String>, Box<dyn Error>> {
-        let connection = side.connection(node).ok_or("not connected")?;
-        if self.highest_database > connection.highest_database {
-            match connection.client.try_call(&["SELECT", &self.highest_database.to_string()])? {
-                Response::Error(error) if error.starts_with("ERR") => {
-                    return Ok(Some(format!("{NO_DATABASE} {error}")));
-                }
-                Response::Error(error) => return Ok(Some(error)),
-                _ => connection.client.call(&["SELECT", "0"])?,
-            };
-            connection.highest_database = self.highest_database;
+    /// Sends the commands, or returns the node's refusal.
+    fn send(&mut self, nodes: &mut impl Nodes, node: usize) -> Result<Option<String>, Box<dyn Error>> {
+        match nodes.refusal(node, self.highest_database)? {
+            None => nodes.link(node).0.send(&std::mem::take(&mut self.bytes)).map(|()| None),
+            refusal => Ok(refusal),
         }
-        connection.client.send(&std::mem::take(&mut self.bytes)).map(|()| None)
     }
 
-    fn read(&mut self, side: &mut Side, node: usize, database: u64) -> Response {
+    fn read(&mut self, nodes: &mut impl Nodes, node: usize, database: u64) -> Response {
         match &self.failure {
             Some(error) if is_passing(error) || database == self.highest_database => {
                 return Response::Error(error.clone());
@@ -145,22 +161,21 @@ impl Lane {
             Some(_) => return Response::Error("TRYAGAIN another database is missing".into()),
             None => {}
         }
-        let is_valkey = side.nodes()[node].formats.is_valkey;
-        let connection = side.connection(node).expect("a lane without a failure has its connection");
-        let nudged = if is_valkey { connection.client.nudge() } else { Ok(()) };
-        match nudged.and_then(|()| connection.client.read_any_length()) {
-            Ok(Response::Error(error)) if concerns_node(&error) => {
-                side.set_trouble(&format!("{} answers: {error}", side.nodes()[node].address));
+        let (client, is_valkey) = nodes.link(node);
+        let nudged = if is_valkey { client.nudge() } else { Ok(()) };
+        match nudged.and_then(|()| client.read_any_length()) {
+            Ok(Response::Error(error)) => {
+                nodes.handle_error(node, &error);
                 Response::Error(error)
             }
             Ok(reply) => reply,
-            Err(error) => Response::Error(self.failure.insert(lose(side, node, &error.to_string())).clone()),
+            Err(error) => Response::Error(self.failure.insert(lose(nodes, node, &error.to_string())).clone()),
         }
     }
 }
 
 /// Closes a connection, and returns the error that stands for its replies.
-fn lose(side: &mut Side, node: usize, why: &str) -> String {
-    side.disconnect(node, why);
+fn lose(nodes: &mut impl Nodes, node: usize, why: &str) -> String {
+    nodes.handle_loss(node, why);
     format!("{LOST} {why}")
 }
