@@ -16,17 +16,17 @@
 
 mod account;
 mod data;
-mod node;
 mod power;
 mod read;
 mod writer;
 
+use crate::client::Client;
+use crate::process;
 use crate::random::Random;
 use crate::reply::Value;
-use crate::server::Setup;
+use crate::server::{STOP_DEADLINE, Server, Setup, TempDir, free_port};
 use account::{Form, Survivors, Write, find_survivors};
 use data::{Change, Data, Entry, Span};
-use node::{Node, Place};
 use power::cut_power;
 use std::fmt;
 use std::fs;
@@ -156,7 +156,8 @@ fn now_ms() -> u64 {
 pub fn run(options: &Options) -> Report {
     let mut run = Run {
         options: options.clone(),
-        place: Place::new(setup(options)),
+        port: free_port(),
+        dir: TempDir::new("crashes"),
         random: Random::new(options.seed),
         data: vec![Data::new(); options.clients + 1],
         report: Report::default(),
@@ -184,7 +185,8 @@ fn setup(options: &Options) -> Setup {
 
 struct Run {
     options: Options,
-    place: Place,
+    port: u16,
+    dir: TempDir,
     random: Random,
     /// What each client's database has. The last one stands for the keys that make files longer: it has their number.
     data: Vec<Data>,
@@ -200,8 +202,7 @@ struct End {
 
 impl Run {
     fn all_cycles(&mut self) -> Result<(), String> {
-        let mut node = self.place.spawn()?;
-        self.place.await_ready(&mut node)?;
+        let mut node = self.start()?;
         for _ in 0..self.options.cycles {
             node = self.cycle(node)?;
         }
@@ -209,9 +210,9 @@ impl Run {
     }
 
     /// Lets clients write, ends the node, starts it again and compares. Returns the node, or which promise was broken.
-    fn cycle(&mut self, node: Node) -> Result<Node, String> {
+    fn cycle(&mut self, node: Server) -> Result<Server, String> {
         let flushes = Flushes::default();
-        let port = self.place.port;
+        let port = self.port;
         let filled = self.fill();
         let seed = self.random.next_u64();
         let (mut histories, end) = thread::scope(|scope| {
@@ -231,12 +232,12 @@ impl Run {
         histories.push(History { writes: filled.into_iter().chain(flushed).collect(), complaint: None });
         let is_crash = end.as_ref().is_ok_and(|end| !end.is_orderly);
         if self.options.power_cuts && is_crash {
-            let cut = cut_power(self.place.dir(), &mut self.random)
+            let cut = cut_power(self.dir.path(), &mut self.random)
                 .map_err(|error| format!("the journal: {error}"))?;
             self.report.power_cuts += usize::from(cut > 0);
         }
         if let Some(directory) = &self.options.keep {
-            copy(self.place.dir(), &directory.join(KEPT))
+            copy(self.dir.path(), &directory.join(KEPT))
                 .map_err(|error| format!("copy the files: {error}"))?;
         }
         let end = end?;
@@ -252,7 +253,7 @@ impl Run {
     fn has_unfinished_snapshot(&self, pid: u32) -> bool {
         let is_snapshot = |name: &str| name.starts_with("temp-") && name.contains(&format!("-{pid}."));
         let names =
-            fs::read_dir(self.place.dir()).into_iter().flatten().flatten().map(|file| file.file_name());
+            fs::read_dir(self.dir.path()).into_iter().flatten().flatten().map(|file| file.file_name());
         names.into_iter().any(|name| is_snapshot(&name.to_string_lossy()))
     }
 
@@ -263,7 +264,7 @@ impl Run {
             return None;
         }
         let count = self.options.filler.to_string();
-        let mut client = self.place.client(FILLED_DB).with_deadline(Duration::from_secs(60));
+        let mut client = self.client(FILLED_DB).with_deadline(Duration::from_secs(60));
         let sent_ms = now_ms();
         assert_eq!(client.call(&["EVAL", FILL, "0", &count, &"filler".repeat(10)]).text(), "OK");
         let changes = vec![("s".to_string(), Change::Set(count, None))];
@@ -271,11 +272,11 @@ impl Run {
     }
 
     /// Sends the node requests that concern its files, and ends it at a random moment.
-    fn disturb_and_end(&mut self, node: Node, flushes: &Flushes) -> Result<End, String> {
+    fn disturb_and_end(&mut self, node: Server, flushes: &Flushes) -> Result<End, String> {
         let pause =
             |random: &mut Random, ms: usize| thread::sleep(Duration::from_millis(random.below(ms) as u64));
         pause(&mut self.random, self.options.longest_ms);
-        let mut client = self.place.client(0);
+        let mut client = self.client(0);
         let requests: &[&str] = match self.random.below(8) {
             0 | 1 => &["BGSAVE"],
             2 | 3 => &["BGREWRITEAOF"],
@@ -309,29 +310,55 @@ impl Run {
         self.end(node, is_orderly)
     }
 
-    fn end(&mut self, node: Node, is_orderly: bool) -> Result<End, String> {
+    fn end(&mut self, mut node: Server, is_orderly: bool) -> Result<End, String> {
         let (pid, at_ms) = (node.pid(), now_ms());
-        match is_orderly {
-            true => node.stop()?,
-            false => node.crash(),
+        if is_orderly {
+            process::terminate(pid);
+            match node.wait_end(STOP_DEADLINE) {
+                Some(status) if status.success() => {}
+                Some(status) => return Err(format!("after SIGTERM, the node has ended with {status}")),
+                None => return Err(format!("after SIGTERM, the node runs for {STOP_DEADLINE:?}")),
+            }
         }
+        // Dropping a server sends SIGKILL.
+        drop(node);
         Ok(End { pid, at_ms, is_orderly })
     }
 
     /// Starts the node again. Some starts are interrupted while the node loads its data.
-    fn start_again(&mut self) -> Result<Node, String> {
+    fn start_again(&mut self) -> Result<Server, String> {
         let interruptions = if self.random.one_in(3) { 1 + self.random.below(INTERRUPTED_STARTS) } else { 0 };
         for _ in 0..interruptions {
-            let mut node = self.place.spawn()?;
+            let mut node = self.spawn();
             thread::sleep(Duration::from_millis(self.random.below(400) as u64));
-            if let Some(status) = node.ended() {
+            if let Some(status) = node.wait_end(Duration::ZERO) {
                 return Err(format!("the node has ended with {status}"));
             }
-            node.crash();
+            drop(node);
             self.report.during_loads += 1;
         }
-        let mut node = self.place.spawn()?;
-        self.place.await_ready(&mut node).map(|()| node)
+        self.start()
+    }
+
+    fn spawn(&self) -> Server {
+        setup(&self.options).spawn_in(self.port, self.dir.path())
+    }
+
+    /// Starts the node, and waits until it has loaded its data. Fails if it does not serve clients then.
+    fn start(&self) -> Result<Server, String> {
+        let mut node = self.spawn();
+        node.await_up().map_err(|why| format!("the node does not start: {why}"))?;
+        match node.client().call(&["PING"]) {
+            Value::Error(error) => Err(format!("the node answers PING with {error}\n{}", node.log_tail())),
+            _ => Ok(node),
+        }
+    }
+
+    /// Connects to a database of the node.
+    fn client(&self, db: usize) -> Client {
+        let mut client = Client::to_port(self.port);
+        client.call(&["SELECT", &db.to_string()]).ok();
+        client
     }
 
     /// Compares the node's data with the accounts of the clients.
@@ -349,7 +376,7 @@ impl Run {
             let required = writes.iter().take_while(is_required).count();
             let (actual, read) = match db == self.options.clients {
                 true => self.read_filler(),
-                false => read::read_all(&mut self.place.client(db)),
+                false => read::read_all(&mut self.client(db)),
             };
             let survivors =
                 find_survivors(&self.data[db], writes, required, &actual, read).map_err(|why| {
@@ -368,7 +395,7 @@ impl Run {
 
     /// Returns the number of keys that make files longer, as the value of one key.
     fn read_filler(&self) -> (Data, Span) {
-        let (count, now_ms) = (self.place.client(FILLED_DB).call(&["DBSIZE"]).text(), now_ms());
+        let (count, now_ms) = (self.client(FILLED_DB).call(&["DBSIZE"]).text(), now_ms());
         let entry = Entry { value: data::Value::Text(count.clone()), expiry: None };
         let data = if count == "0" { Data::new() } else { Data::from([("s".to_string(), entry)]) };
         (data, (now_ms, now_ms))

@@ -8,6 +8,8 @@
 //!                                                      Stopped
 //! ```
 //!
+//! [`Setup::spawn_in`] is for tests that choose the port and the directory, and do not always wait for the server.
+//!
 //! 1. A server is up when it answers PING, or refuses it because of a missing password or a disk that fails.
 //! 2. When a test panics, the end of the server's log is printed on standard error.
 //! 3. Ports come in pairs, because the cluster bus listens 10,000 above.
@@ -32,7 +34,7 @@ use crate::random::Random;
 use crate::reply::Value;
 use crate::wait;
 
-/// How long a server may take until it answers. The machine may be busy.
+/// How long a server may take until it answers, or load its data without any progress. The machine may be busy.
 const START_DEADLINE: Duration = Duration::from_secs(60);
 /// How long a server may take to end after SIGTERM.
 pub const STOP_DEADLINE: Duration = Duration::from_secs(60);
@@ -40,6 +42,8 @@ pub const STOP_DEADLINE: Duration = Duration::from_secs(60);
 const LOG_TAIL: usize = 4000;
 /// How many ports to try. Another process may take a port between the check and the start.
 const PORT_ATTEMPTS: usize = 5;
+/// The name of the log in a server's directory.
+pub const LOG: &str = "server.log";
 
 /// A directory that is removed when this value is dropped.
 #[derive(Debug)]
@@ -90,7 +94,7 @@ pub struct Setup {
     directives: Vec<(String, String)>,
     environment: Vec<(String, String)>,
     /// A program with its arguments that runs the server, if there is one.
-    launcher: &'static str,
+    launcher: String,
 }
 
 impl Setup {
@@ -105,7 +109,7 @@ impl Setup {
             tls: None,
             directives: Vec::new(),
             environment: Vec::new(),
-            launcher: "",
+            launcher: String::new(),
         }
     }
 
@@ -154,8 +158,8 @@ impl Setup {
     }
 
     /// Has the server run by another program, such as valgrind. Blanks separate its arguments.
-    pub fn under(self, launcher: &'static str) -> Setup {
-        Setup { launcher, ..self }
+    pub fn under(self, launcher: &str) -> Setup {
+        Setup { launcher: launcher.into(), ..self }
     }
 
     /// Puts the directives into a file `server.conf` in the server's directory, for CONFIG REWRITE.
@@ -187,6 +191,17 @@ impl Setup {
     pub fn start_at(self, port: u16) -> Server {
         launch(&self, port, TempDir::new("server"))
             .unwrap_or_else(|log| panic!("{} did not start: {log}", self.program))
+    }
+
+    /// Starts the server in a directory that the caller removes, and does not wait until it answers.
+    #[track_caller]
+    pub fn spawn_in(&self, port: u16, dir: &Path) -> Server {
+        fs::create_dir_all(dir).unwrap_or_else(|e| panic!("create {}: {e}", dir.display()));
+        let log = || File::options().create(true).append(true).open(dir.join(LOG)).expect("our own file");
+        let mut command = self.command(port, dir);
+        command.current_dir(dir).stdin(Stdio::null()).stdout(log()).stderr(log());
+        let child = command.spawn().unwrap_or_else(|e| panic!("{command:?}: {e}"));
+        Server { setup: self.clone(), child, port, dir: dir.into(), own_dir: None }
     }
 
     /// Returns the command that starts the server at `port` in `dir`.
@@ -249,8 +264,9 @@ pub struct Server {
     setup: Setup,
     child: Child,
     port: u16,
-    // This is `None` only while `stop` moves the directory.
-    dir: Option<TempDir>,
+    dir: PathBuf,
+    /// Removes the directory, unless that is left to the caller of [`Setup::spawn_in`].
+    own_dir: Option<TempDir>,
 }
 
 /// A server that has ended. Its port and directory are kept.
@@ -263,50 +279,11 @@ pub struct Stopped {
     pub status: ExitStatus,
 }
 
-fn log_path(dir: &Path) -> PathBuf {
-    dir.join("server.log")
-}
-
-/// Starts a server. If it does not answer, returns its log.
+/// Starts a server that owns its directory. If it does not answer, returns its log.
 fn launch(setup: &Setup, port: u16, dir: TempDir) -> Result<Server, String> {
-    let open = || {
-        File::options()
-            .create(true)
-            .append(true)
-            .open(log_path(dir.path()))
-            .expect("a file in our own directory")
-    };
-    let child = setup
-        .command(port, dir.path())
-        .current_dir(dir.path())
-        .stdin(Stdio::null())
-        .stdout(open())
-        .stderr(open())
-        .spawn()
-        .map_err(|e| format!("{}: {e}", setup.program))?;
-    let mut server = Server { setup: setup.clone(), child, port, dir: Some(dir) };
-    let up = wait::until(START_DEADLINE, || {
-        if let Ok(Some(status)) = server.child.try_wait() {
-            return Some(Err(format!("ended at once with {status}")));
-        }
-        let mut client = Client::connect(&server.address()).ok()?.with_deadline(Duration::from_secs(2));
-        let mut reply = client.try_call(&["PING"]).ok()?;
-        if reply.text().starts_with("MISCONF") {
-            // PING tells of a full disk before it tells of a load.
-            let size = client.try_call(&["DBSIZE"]).ok()?;
-            reply = if size.text().starts_with("LOADING") { size } else { reply };
-        }
-        match reply {
-            Value::Error(text) if setup.is_up_while_loading && text.starts_with("LOADING") => Some(Ok(())),
-            Value::Error(text) if !text.starts_with("NOAUTH") && !text.starts_with("MISCONF") => None,
-            _ => Some(Ok(())),
-        }
-    });
-    match up {
-        Some(Ok(())) => Ok(server),
-        Some(Err(why)) => Err(format!("{why}\n{}", server.log_tail())),
-        None => Err(format!("no answer to PING within {START_DEADLINE:?}\n{}", server.log_tail())),
-    }
+    let mut server = setup.spawn_in(port, dir.path());
+    server.own_dir = Some(dir);
+    server.await_up().map(|()| server)
 }
 
 impl Server {
@@ -330,7 +307,7 @@ impl Server {
 
     /// Returns the server's directory.
     pub fn dir(&self) -> &Path {
-        self.dir.as_ref().expect("only `stop` takes it, and takes the server too").path()
+        &self.dir
     }
 
     /// Returns the program of the server.
@@ -342,6 +319,51 @@ impl Server {
     #[track_caller]
     pub fn client(&self) -> Client {
         Client::connect(&self.address()).unwrap_or_else(|e| panic!("connect to port {}: {e}", self.port))
+    }
+
+    /// Waits until the server is up. Fails if it ends, does not answer, or makes no progress with loading its data.
+    pub fn await_up(&mut self) -> Result<(), String> {
+        let mut progress = String::new();
+        loop {
+            match wait::until(START_DEADLINE, || {
+                self.wait_end(Duration::ZERO).map(Err).or_else(|| self.answers().map(Ok))
+            }) {
+                Some(Ok(())) => return Ok(()),
+                Some(Err(status)) => return Err(format!("ended with {status}\n{}", self.log_tail())),
+                None => {}
+            }
+            let earlier = std::mem::replace(&mut progress, self.load_progress().unwrap_or_default());
+            if progress == earlier {
+                let (threads, log) = (process::threads(self.pid()).join("\n"), self.log_tail());
+                return Err(format!(
+                    "not up, and no progress for {START_DEADLINE:?}: {progress}\n{threads}\n{log}"
+                ));
+            }
+        }
+    }
+
+    /// Returns a value if the server answers as one that is up.
+    fn answers(&self) -> Option<()> {
+        let mut client = Client::connect(&self.address()).ok()?.with_deadline(Duration::from_secs(2));
+        let mut reply = client.try_call(&["PING"]).ok()?;
+        if reply.text().starts_with("MISCONF") {
+            // PING tells of a full disk before it tells of a load.
+            let size = client.try_call(&["DBSIZE"]).ok()?;
+            reply = if size.text().starts_with("LOADING") { size } else { reply };
+        }
+        match reply {
+            Value::Error(text) if self.setup.is_up_while_loading && text.starts_with("LOADING") => Some(()),
+            Value::Error(text) if !text.starts_with("NOAUTH") && !text.starts_with("MISCONF") => None,
+            _ => Some(()),
+        }
+    }
+
+    /// Returns the fields of INFO that change while the server loads its data.
+    fn load_progress(&self) -> Option<String> {
+        let known = ["loading_loaded_bytes", "rdb_changes_since_last_save", "rdb_last_load_keys_loaded"];
+        let info = Client::connect(&self.address()).ok()?.try_call(&["INFO", "persistence"]).ok()?.text();
+        let lines = info.lines().filter(|line| known.iter().any(|name| line.starts_with(name)));
+        Some(lines.collect::<Vec<_>>().join(" "))
     }
 
     /// Returns whether the server still runs.
@@ -375,19 +397,19 @@ impl Server {
         let status = self
             .wait_end(STOP_DEADLINE)
             .unwrap_or_else(|| panic!("still running {STOP_DEADLINE:?} after it was told to end"));
-        let dir = self.dir.take().expect("taken only here");
+        let dir = self.own_dir.take().expect("only a server with a directory of its own is kept as stopped");
         Stopped { setup: self.setup.clone(), port: self.port, dir, status }
     }
 
     /// Returns the end of the server's log.
     pub fn log_tail(&self) -> String {
-        let log = fs::read(log_path(self.dir())).unwrap_or_default();
+        let log = fs::read(self.dir.join(LOG)).unwrap_or_default();
         String::from_utf8_lossy(&log[log.len().saturating_sub(LOG_TAIL)..]).into_owned()
     }
 
     /// Returns the server's log.
     pub fn log(&self) -> String {
-        String::from_utf8_lossy(&fs::read(log_path(self.dir())).unwrap_or_default()).into_owned()
+        String::from_utf8_lossy(&fs::read(self.dir.join(LOG)).unwrap_or_default()).into_owned()
     }
 
     /// Returns the server's log as soon as it has this text. A thread of its own writes the log, so a line may come after the
@@ -403,7 +425,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        if std::thread::panicking() && self.dir.is_some() {
+        if std::thread::panicking() {
             eprintln!("--- log of {} at port {}\n{}", self.setup.program, self.port, self.log_tail());
         }
         let _ = self.child.kill();

@@ -4,11 +4,10 @@ use super::network::{Network, ip_of};
 use crate::client::Client;
 use crate::nodes::{nodes, redis_cli_ok, slots};
 use crate::reply::Value;
-use crate::server::{Setup, TempDir};
-use crate::{process, wait};
-use std::fs::{self, File};
+use crate::server::{Server, Setup, TempDir};
+use crate::wait;
+use std::fs;
 use std::path::PathBuf;
-use std::process::{Child, Stdio};
 use std::time::Duration;
 
 pub const NODES: usize = 6;
@@ -78,7 +77,8 @@ pub struct Cluster {
     pub network: Network,
     setups: Vec<Setup>,
     is_sync: bool,
-    processes: Vec<Option<Child>>,
+    /// The nodes that were not killed. They do not listen on the loopback address, so [`connect`] leads to them.
+    servers: Vec<Option<Server>>,
     /// This is `None` only when the value is dropped.
     dir: Option<TempDir>,
 }
@@ -100,7 +100,7 @@ impl Cluster {
         let nodes = setups.len();
         let (network, dir) = (Network::new(nodes), Some(TempDir::new("failovers")));
         let mut cluster =
-            Cluster { network, setups, is_sync, processes: (0..nodes).map(|_| None).collect(), dir };
+            Cluster { network, setups, is_sync, servers: (0..nodes).map(|_| None).collect(), dir };
         cluster.start_all();
         cluster
     }
@@ -145,39 +145,30 @@ impl Cluster {
 
     /// Starts the nodes that were killed.
     pub fn start_all(&mut self) {
-        (0..self.processes.len()).for_each(|node| self.start_again(node));
+        (0..self.servers.len()).for_each(|node| self.start_again(node));
     }
 
     /// Starts a node, unless it runs.
     pub fn start_again(&mut self, node: usize) {
-        if self.processes[node].is_none() {
-            let dir = self.dir_of(node);
-            fs::create_dir_all(&dir).expect("a directory of our own");
-            let log =
-                || File::options().create(true).append(true).open(dir.join("log")).expect("our own file");
-            let setup = self.setups[node].clone().with("bind", &ip_of(node).to_string());
-            let mut command = self.network.on(node, &setup.command(port_of(node), &dir));
-            let process = command.stdin(Stdio::null()).stdout(log()).stderr(log()).spawn();
-            self.processes[node] = Some(process.expect("util-linux is installed"));
+        if self.servers[node].is_none() {
+            let setup = self.network.place(node, self.setups[node].clone());
+            self.servers[node] = Some(setup.spawn_in(port_of(node), &self.dir_of(node)));
         }
     }
 
     /// Returns the process id of a node that runs.
     pub fn pid(&self, node: usize) -> u32 {
-        self.processes[node].as_ref().expect("the node runs").id()
+        self.servers[node].as_ref().expect("the node runs").pid()
     }
 
     /// Ends a node with SIGKILL.
     pub fn kill(&mut self, node: usize) {
-        if let Some(mut process) = self.processes[node].take() {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
+        self.servers[node] = None;
     }
 
     /// Waits so long for a node to end by itself, and returns whether it has. It then counts as killed.
     pub fn await_end(&mut self, node: usize, patience: Duration) -> bool {
-        self.processes[node].take_if(|child| process::wait_end(child, patience).is_some()).is_some()
+        self.servers[node].take_if(|server| server.wait_end(patience).is_some()).is_some()
     }
 
     /// Removes the data of a node that was killed. Its nodes.conf stays.
@@ -240,7 +231,7 @@ fn shards_of(node: usize) -> Result<Vec<Shard>, String> {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        (0..self.processes.len()).for_each(|node| self.kill(node));
+        self.servers.clear();
         if let Some(dir) = self.dir.take_if(|_| std::thread::panicking()) {
             eprintln!("The files and logs of the nodes stay in {}", dir.path().display());
             std::mem::forget(dir);

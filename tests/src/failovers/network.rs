@@ -8,6 +8,7 @@
 //! A cut gives the sender a wrong hardware address for the receiver. So packets vanish in one direction, and nobody gets an
 //! error. The test reaches every host at all times. It has to run [in a network of its own](crate::namespaces::in_own_network).
 
+use crate::server::Setup;
 use std::io::{Read, Write};
 use std::net::Ipv4Addr;
 use std::process::{Child, Command, Stdio};
@@ -66,18 +67,26 @@ impl Network {
             );
             run_batch(Command::new("ip"), &pair);
             let up = format!("link set lo up\nlink set eth0 up\naddress add {}/24 dev eth0\n", ip_of(host));
-            run_batch(network.on(host, &Command::new("ip")), &up);
+            run_batch(network.on(host, "ip"), &up);
         }
         network
     }
 
-    /// Returns a command that runs the same program with the same arguments and environment on a host, in the same process.
-    pub fn on(&self, host: usize, command: &Command) -> Command {
+    /// Returns the settings of a server that runs on a host, and listens at its address.
+    pub fn place(&self, host: usize, setup: Setup) -> Setup {
+        setup.with("bind", &ip_of(host).to_string()).under(&format!("nsenter {}", self.namespace(host)))
+    }
+
+    /// Returns a command that runs a program on a host, in the same process.
+    fn on(&self, host: usize, program: &str) -> Command {
         let mut nsenter = Command::new("nsenter");
-        nsenter.arg(format!("--net=/proc/{}/ns/net", self.keepers[host].id()));
-        nsenter.arg(command.get_program()).args(command.get_args());
-        nsenter.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        nsenter.args([&self.namespace(host), program]);
         nsenter
+    }
+
+    /// Returns the option with which nsenter enters a host.
+    fn namespace(&self, host: usize) -> String {
+        format!("--net=/proc/{}/ns/net", self.keepers[host].id())
     }
 
     /// Lets nothing pass from these hosts to those. The way back stays.
@@ -93,7 +102,7 @@ impl Network {
         let others = (0..self.keepers.len()).filter(|&other| other != host);
         let sources = others.map(|other| ip_of(other).to_string()).collect::<Vec<_>>().join(",");
         let change = |verb: &str| {
-            let mut iptables = Command::new("/usr/sbin/iptables");
+            let mut iptables = self.on(host, "/usr/sbin/iptables");
             iptables.args([
                 verb,
                 "INPUT",
@@ -106,7 +115,7 @@ impl Network {
                 "--reject-with",
                 "tcp-reset",
             ]);
-            let output = self.on(host, &iptables).output().expect("util-linux is installed");
+            let output = iptables.output().expect("util-linux is installed");
             assert!(output.status.success(), "this test needs iptables: {output:?}");
         };
         change("-A");
@@ -126,7 +135,7 @@ impl Network {
             let address = hardware_address(host, are_open);
             format!("neighbour replace {} lladdr {address} dev eth0 nud permanent\n", ip_of(host))
         };
-        run_batch(self.on(from, &Command::new("ip")), &to.iter().map(line).collect::<String>());
+        run_batch(self.on(from, "ip"), &to.iter().map(line).collect::<String>());
     }
 }
 

@@ -1,16 +1,15 @@
-//! One node: its process, its directory, and the operator's connection to it.
+//! One node as the threads of a run share it: its server while that runs, and what the operator reads from it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
 use std::time::Duration;
 
 use ringslot_tests::client::{Address, Client};
 use ringslot_tests::process;
 use ringslot_tests::reply::Value;
-use ringslot_tests::server::Setup;
+use ringslot_tests::server::{LOG, Server, Setup};
 
 use crate::soak::{Look, Outcome, Soak, lock};
 
@@ -56,8 +55,8 @@ pub struct Node {
     address: Address,
     operator: Option<Login>,
     reply_deadline: Duration,
-    /// The process, while it has to be running.
-    child: Mutex<Option<Child>>,
+    /// The server, while it has to be running.
+    server: Mutex<Option<Server>>,
     idle: Mutex<Vec<Client>>,
 }
 
@@ -71,23 +70,22 @@ impl Node {
         patience: Duration,
     ) -> Node {
         let (Address::Port(port) | Address::Tls(port, _)) = address else { panic!("a node has a port") };
-        fs::create_dir_all(&dir).expect("a directory in our own");
-        let (child, idle) = Default::default();
-        Node { port, dir, setup, address, operator, reply_deadline: patience, child, idle }
+        let (server, idle) = Default::default();
+        Node { port, dir, setup, address, operator, reply_deadline: patience, server, idle }
     }
 
     /// Returns the process id, or 0 while the node is down.
     pub fn pid(&self) -> u32 {
-        lock(&self.child).as_ref().map_or(0, Child::id)
+        lock(&self.server).as_ref().map_or(0, Server::pid)
     }
 
     /// Starts the node, and waits until it has loaded its files. Outside of a cluster, a replica is told its primary.
     pub fn start(&self, soak: &Soak, primary: Option<&Node>) -> Outcome {
-        let mut command = self.setup.command(self.port, &self.dir);
-        if let Some(primary) = primary {
-            command.args(["--replicaof", "127.0.0.1", &primary.port.to_string()]);
-        }
-        *lock(&self.child) = Some(spawn(command.current_dir(&self.dir), &self.log())?);
+        let setup = match primary {
+            Some(primary) => self.setup.clone().with("replicaof", &format!("127.0.0.1 {}", primary.port)),
+            None => self.setup.clone(),
+        };
+        *lock(&self.server) = Some(setup.spawn_in(self.port, &self.dir));
         soak.await_that(&format!("the start of {self}"), || match self.info()?.text("loading") {
             "0" => Ok(()),
             _ => Err(self.progress()),
@@ -96,20 +94,20 @@ impl Node {
 
     /// Sends SIGTERM, and waits until the node has ended in order.
     pub fn stop(&self, soak: &Soak) -> Outcome {
-        let mut child = lock(&self.child).take().ok_or(format!("{self} is down"))?;
+        let mut server = lock(&self.server).take().ok_or(format!("{self} is down"))?;
         lock(&self.idle).clear();
-        process::terminate(child.id());
+        process::terminate(server.pid());
         // A node that stops may answer no INFO, so its files tell the progress.
         let status = soak.await_job(&format!("the stop of {self}"), || {
             let files = self.files().into_iter().filter(|(name, _)| name.contains("temp"));
             let state = format!("it is writing {:?}", files.collect::<Vec<_>>());
-            Ok(child.try_wait().ok().flatten().map_or(Look::At(state), Look::Done))
+            Ok(server.wait_end(Duration::ZERO).map_or(Look::At(state), Look::Done))
         });
         match status {
             Ok(status) if status.success() => Ok(()),
             Ok(status) => Err(format!("{self} has ended with {status} after SIGTERM\n{}", tail(&self.log()))),
             Err(why) => {
-                *lock(&self.child) = Some(child);
+                *lock(&self.server) = Some(server);
                 Err(why)
             }
         }
@@ -117,13 +115,13 @@ impl Node {
 
     /// Ends the node with SIGKILL.
     pub fn kill(&self) {
-        drop(lock(&self.child).take().map(Running));
+        drop(lock(&self.server).take());
         lock(&self.idle).clear();
     }
 
     /// Fails if the node has ended by itself.
     pub fn check_alive(&self) -> Outcome {
-        match lock(&self.child).as_mut().and_then(|child| child.try_wait().ok()?) {
+        match lock(&self.server).as_mut().and_then(|server| server.wait_end(Duration::ZERO)) {
             Some(status) => Err(format!("{self} has ended by itself, with {status}\n{}", tail(&self.log()))),
             None => Ok(()),
         }
@@ -200,10 +198,10 @@ impl Node {
             let size = entry.metadata().ok().filter(fs::Metadata::is_file)?.len();
             Some((entry.file_name().to_string_lossy().into_owned(), size))
         };
-        entries.filter_map(file).collect()
+        entries.filter_map(file).filter(|(name, _)| name != LOG).collect()
     }
 
-    /// Writes what the node and the kernel tell of its state into a file beside its log.
+    /// Writes what the node and the kernel tell of its state into a file beside its directory.
     pub fn write_report(&self) {
         let mut parts = process::threads(self.pid());
         if let Ok(client) = Client::connect(&self.address) {
@@ -221,7 +219,7 @@ impl Node {
     }
 
     fn log(&self) -> PathBuf {
-        self.dir.with_extension("log")
+        self.dir.join(LOG)
     }
 }
 
@@ -231,31 +229,9 @@ impl std::fmt::Display for Node {
     }
 }
 
-impl Drop for Node {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-/// A process that is killed when this value is dropped.
-pub struct Running(pub Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// Opens a log, to write behind what it has.
 pub fn append_to(log: &Path) -> Outcome<File> {
     File::options().create(true).append(true).open(log).map_err(|e| format!("{}: {e}", log.display()))
-}
-
-/// Starts a program whose output goes into a log.
-pub fn spawn(command: &mut Command, log: &Path) -> Outcome<Child> {
-    let command = command.stdin(Stdio::null()).stdout(append_to(log)?).stderr(append_to(log)?);
-    command.spawn().map_err(|e| format!("{command:?}: {e}"))
 }
 
 /// Returns the last lines of a log.

@@ -6,7 +6,7 @@ use crate::failovers::cluster::{Cluster, RECOVERY, call, connect, port_of, shows
 use crate::failovers::network::ip_of;
 use crate::program::Program;
 use crate::random::Random;
-use crate::server::{Setup, TempDir};
+use crate::server::{LOG, Setup, TempDir};
 use crate::{nodes, preload, wait};
 use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -198,7 +198,7 @@ impl Scene {
 impl Drop for Scene {
     fn drop(&mut self) {
         for node in self.nodes() {
-            let log = fs::read(self.cluster.dir_of(node).join("log")).unwrap_or_default();
+            let log = fs::read(self.cluster.dir_of(node).join(LOG)).unwrap_or_default();
             eprintln!("--- log of node {node}\n{}", String::from_utf8_lossy(&log));
         }
     }

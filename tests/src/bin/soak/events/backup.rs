@@ -1,7 +1,7 @@
 //! A backup, which is restored into a node of its own and checked there.
 
 use std::fs;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
 use ringslot_tests::client::Address;
 use ringslot_tests::program::Program;
@@ -11,7 +11,7 @@ use ringslot_tests::server::{Setup, free_port};
 use super::any_shard;
 use crate::fleet::OPERATOR;
 use crate::loads::{bank, stock};
-use crate::node::{Node, Running, spawn, tail};
+use crate::node::{Node, append_to, tail};
 use crate::soak::{Look, Outcome, Soak};
 
 pub fn back_up_and_restore(soak: &Soak, random: &mut Random) -> Outcome {
@@ -49,7 +49,8 @@ pub fn run_tool(soak: &Soak, tool: &str, args: &[&str], progress: impl Fn() -> S
     if args.contains(&"--user") {
         command.env("REDISCLI_AUTH", OPERATOR.1);
     }
-    let mut child = Running(spawn(&mut command, &log)?);
+    command.stdin(Stdio::null()).stdout(append_to(&log)?).stderr(append_to(&log)?);
+    let mut child = Running(command.spawn().map_err(|e| format!("{command:?}: {e}"))?);
     let status = soak.await_job(&format!("ringslot {tool}"), || {
         let io = fs::read_to_string(format!("/proc/{}/io", child.0.id())).unwrap_or_default();
         let read: u64 = io.split_whitespace().nth(1).and_then(|bytes| bytes.parse().ok()).unwrap_or(0);
@@ -59,5 +60,15 @@ pub fn run_tool(soak: &Soak, tool: &str, args: &[&str], progress: impl Fn() -> S
     match status.success() {
         true => Ok(()),
         false => Err(format!("ringslot {tool} has ended with {status}\n{}", tail(&log))),
+    }
+}
+
+/// A process that is killed when this value is dropped.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
