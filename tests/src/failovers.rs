@@ -14,17 +14,17 @@
 
 pub mod balanced;
 mod clerk;
-mod cluster;
 pub mod comparison;
 pub mod firewall;
+mod hosts;
 mod network;
 pub mod queue;
 
 use crate::random::Random;
 use crate::{process, wait};
 use clerk::{Account, Clerk, Closer, TAGS};
-use cluster::{BOTH_IN_SYNC, Cluster, NODES, Shard, call, shows, state_of_move};
 use history_check::Verdict;
+use hosts::{BOTH_IN_SYNC, Hosts, NODES, Shard, call, shows, state_of_move};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -55,12 +55,12 @@ const FAULTS: [Fault; 5] =
 /// Runs a cluster until it has had so many failovers, and gives `check` the verdict while the logs of the nodes are still there.
 /// Prints each round. Panics if the cluster does not recover.
 pub fn run(is_sync: bool, failovers: usize, seed: u64, check: impl FnOnce(&Verdict)) {
-    let (cluster, account) = (Cluster::create(is_sync), Account::new());
-    cluster.await_whole();
+    let (hosts, account) = (Hosts::create(is_sync), Account::new());
+    hosts.await_whole();
     let slot_of = |tag| call(0, &["CLUSTER", "KEYSLOT", &account.key(tag)]).map(|slot| slot.integer());
     let slots = (0..TAGS).map(|tag| wait::until_ok("a slot", FAILOVER, || slot_of(tag))).collect();
     let mut run = Run {
-        cluster,
+        hosts,
         is_sync,
         account: &account,
         clerk: Clerk::new(&account),
@@ -81,14 +81,14 @@ pub fn run(is_sync: bool, failovers: usize, seed: u64, check: impl FnOnce(&Verdi
             }
             assert!(missed <= 3 + done / 5, "{missed} faults have led to no failover, and {done} have");
         }
-        run.cluster.await_whole();
+        run.hosts.await_whole();
     });
     print!("seed {seed}, {failovers} failovers: ");
     check(&account.judge(NODES));
 }
 
 struct Run<'a> {
-    cluster: Cluster,
+    hosts: Hosts,
     is_sync: bool,
     account: &'a Account,
     /// The client that aims.
@@ -102,7 +102,7 @@ impl Run<'_> {
     /// Makes the fault with this number, and ends it. Returns whether there was a failover. Any 30 numbers in a row have each fault
     /// in each shard, with a move and without.
     fn round(&mut self, number: usize) -> bool {
-        let shards = self.cluster.await_whole();
+        let shards = self.hosts.await_whole();
         self.account.round.fetch_add(1, Relaxed);
         let (fault, shard) = (FAULTS[number % FAULTS.len()], &shards[number % shards.len()]);
         let other = &shards[(number + 1 + self.random.below(2)) % shards.len()];
@@ -129,11 +129,11 @@ impl Run<'_> {
 
         let reads = self.clerk.send(shard.primary, &[(has_failed_over.unwrap_or(tags[0]), false)]);
         if fault == Fault::Pause {
-            process::thaw(self.cluster.pid(shard.primary));
+            process::thaw(self.hosts.pid(shard.primary));
         }
         self.clerk.receive(reads, PATIENCE);
-        self.cluster.network.mend();
-        self.cluster.start_all();
+        self.hosts.network.mend();
+        self.hosts.start_all();
         has_failed_over.is_some()
     }
 
@@ -176,18 +176,18 @@ impl Run<'_> {
         let outside: Vec<usize> = (0..NODES).filter(|node| !inside.contains(node)).collect();
         match fault {
             Fault::Partition => {
-                self.cluster.network.cut(&inside, &outside);
-                self.cluster.network.cut(&outside, &inside);
+                self.hosts.network.cut(&inside, &outside);
+                self.hosts.network.cut(&outside, &inside);
             }
-            Fault::Pause => process::freeze(self.cluster.pid(primary)),
-            Fault::OneWayCut if is_second_form => self.cluster.network.cut(&outside, &inside),
-            Fault::OneWayCut => self.cluster.network.cut(&inside, &outside),
+            Fault::Pause => process::freeze(self.hosts.pid(primary)),
+            Fault::OneWayCut if is_second_form => self.hosts.network.cut(&outside, &inside),
+            Fault::OneWayCut => self.hosts.network.cut(&inside, &outside),
             Fault::EmptyRestart => {
-                self.cluster.kill(primary);
-                self.cluster.remove_data(primary);
-                self.cluster.start_all();
+                self.hosts.kill(primary);
+                self.hosts.remove_data(primary);
+                self.hosts.start_all();
             }
-            Fault::Kill => self.cluster.kill(primary),
+            Fault::Kill => self.hosts.kill(primary),
         }
     }
 }

@@ -26,6 +26,7 @@
 pub mod active_cores;
 pub mod certificates;
 pub mod client;
+pub mod cluster;
 pub mod compare;
 pub mod containers;
 pub mod counters;
@@ -43,7 +44,6 @@ pub mod moments;
 pub mod namespaces;
 pub mod needs;
 pub mod nodes;
-pub mod one_address;
 pub mod options;
 pub mod pair;
 pub mod peers;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::process::{Command, Output};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::client::{Client, ClientError};
 use crate::needs::redis_tool;
@@ -14,6 +14,8 @@ use crate::wait;
 pub const AGREE: Duration = Duration::from_secs(30);
 /// How long a single node with all slots may take until its state is ok.
 const STATE_DEADLINE: Duration = Duration::from_secs(20);
+/// A manual failover is called off after five seconds, and the manual says to ask again.
+const ASK_AGAIN: Duration = Duration::from_secs(6);
 
 /// The part of a line of CLUSTER NODES on which all nodes should agree.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -242,6 +244,23 @@ pub fn await_in_sync_set(server: &Server, members: usize) {
 /// Returns whether ROLE says that the node is a primary.
 pub fn is_primary(server: &Server) -> bool {
     server.client().call(&["ROLE"]).items()[0].text() == "master"
+}
+
+/// Repeats CLUSTER FAILOVER with these options until a node is a primary. An election can time out on a busy machine.
+#[track_caller]
+pub fn promote(node: &Server, options: &[&str]) {
+    let (mut client, mut asked) = (node.client(), None::<Instant>);
+    let (command, mut reply) = ([&["CLUSTER", "FAILOVER"], options].concat(), String::new());
+    wait::until_ok("the replica is promoted", 4 * AGREE, || {
+        if client.call(&["ROLE"]).items()[0].text() == "master" {
+            return Ok(());
+        }
+        if asked.is_none_or(|time| time.elapsed() > ASK_AGAIN) {
+            reply = client.call(&command).text();
+            asked = (reply == "OK").then(Instant::now);
+        }
+        Err(reply.clone())
+    });
 }
 
 /// Waits until the nodes agree, and each replica has the data of its primary.

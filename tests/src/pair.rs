@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::client::{Address, Client, ClientError};
+use crate::cluster::Cluster;
 use crate::compare::{Mask, compare, same_value};
 use crate::exceptions;
 use crate::nodes;
-use crate::one_address::Shard;
 use crate::program::Program;
 use crate::reply::{Value, quoted};
 use crate::script::{Action, Script, Section, Step};
@@ -49,7 +49,7 @@ pub struct Pair {
     cluster: bool,
     password: Option<String>,
     /// The replica of the subject through whose plain port it is reached.
-    relay: Option<Shard>,
+    relay: Option<Cluster>,
 }
 
 /// The result of running case files.
@@ -162,7 +162,7 @@ impl Pair {
         let directives = script.directives.iter().filter(|(directive, _)| directive != "requirepass");
         let setup =
             directives.fold(Setup::subject(cores), |setup, (directive, value)| setup.with(directive, value));
-        let mut shard = Shard::start(&setup, 2);
+        let mut shard = Cluster::one_address(&setup, 2);
         for (server, password) in shard.servers.iter().zip(pair.password.iter().cycle()) {
             server.client().call(&["CONFIG", "SET", "masterauth", password, "requirepass", password]).ok();
         }
@@ -171,7 +171,7 @@ impl Pair {
         if pair.password.is_none() {
             shard.servers[1].client().call(&login).ok();
         }
-        shard.ports.remove(0);
+        shard.plain_ports.remove(0);
         pair.subject = shard.servers.remove(0);
         Pair { relay: Some(shard), ..pair }
     }
@@ -219,7 +219,8 @@ impl Pair {
             }
             Ok(client)
         };
-        let door = self.relay.as_ref().map_or(self.subject.address(), |relay| Address::Port(relay.ports[0]));
+        let door =
+            self.relay.as_ref().map_or(self.subject.address(), |relay| Address::Port(relay.plain_ports[0]));
         Ok(Both {
             reference: open(&self.reference, self.reference.address())?,
             subject: open(&self.subject, door)?,

@@ -1,7 +1,7 @@
 //! Kills and cuts off the nodes of one shard with sync commit. The clients know only HAProxy, which has deploy/haproxy.cfg.
 
 use super::clerk::{Account, Clerk, Closer};
-use super::cluster::{Cluster, PLAIN_PORT, RECOVERY, shows};
+use super::hosts::{Hosts, PLAIN_PORT, RECOVERY, shows};
 use super::network::ip_of;
 use super::{CLIENTS, PATIENCE};
 use crate::client::Client;
@@ -86,8 +86,8 @@ fn await_whole() -> usize {
 
 /// Makes so many faults, of which each fifth hits a replica. Gives `check` the verdict while the logs are still there.
 pub fn run(faults: usize, seed: u64, check: impl FnOnce(&Verdict)) {
-    let (mut cluster, _balancer) =
-        (Cluster::of_one_shard(), Balancer::start(|node| format!("{}:{PLAIN_PORT}", ip_of(node))));
+    let (mut hosts, _balancer) =
+        (Hosts::of_one_shard(), Balancer::start(|node| format!("{}:{PLAIN_PORT}", ip_of(node))));
     let (mut account, mut random) = (Account::new(), Random::new(seed));
     account.connect = Balancer::connect;
     await_whole();
@@ -107,17 +107,17 @@ pub fn run(faults: usize, seed: u64, check: impl FnOnce(&Verdict)) {
             let (others, began_us) = ([1, 2].map(|step| (victim + step) % NODES), account.now_us());
             let is_kill = number % 2 == 0;
             if is_kill {
-                cluster.kill(victim);
+                hosts.kill(victim);
             } else {
-                cluster.network.cut(&[victim], &others);
-                cluster.network.cut(&others, &[victim]);
+                hosts.network.cut(&[victim], &others);
+                hosts.network.cut(&others, &[victim]);
             }
             wait::until_ok("the others go on", RECOVERY, || leader(&others).and_then(|_| serves()));
             let (fault, took_ms) =
                 (if is_kill { "kill" } else { "partition" }, (account.now_us() - began_us) / 1000);
             println!("{fault} of node {victim}: writes go on after {took_ms} ms");
-            cluster.network.mend();
-            cluster.start_all();
+            hosts.network.mend();
+            hosts.start_all();
         }
         await_whole();
     });

@@ -1,6 +1,6 @@
 //! Clients that append and read, and keep account of all that they are told.
 
-use super::cluster::{NODES, RECOVERY, call, connect, node_at};
+use super::hosts::{NODES, RECOVERY, call, connect, node_at};
 use crate::client::Client;
 use crate::random::Random;
 use crate::reply::{Value, encode};

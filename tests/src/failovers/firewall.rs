@@ -1,6 +1,6 @@
 //! Tells a crash from a firewall, with real sockets and a node timeout that never passes.
 
-use super::cluster::{Cluster, NODES, RECOVERY, Shard, call, connect, shows};
+use super::hosts::{Hosts, NODES, RECOVERY, Shard, call, connect, shows};
 use crate::nodes::{NodeLine, nodes};
 use crate::wait;
 use std::time::Duration;
@@ -10,14 +10,14 @@ const KEY: &str = "";
 const WRITES: i64 = 100;
 
 /// Returns a whole cluster without sync commit or an AOF, and the shard of [`KEY`].
-fn patient_cluster() -> (Cluster, Shard) {
-    let cluster = Cluster::create(false);
+fn patient_cluster() -> (Hosts, Shard) {
+    let hosts = Hosts::create(false);
     for node in 0..NODES {
         call(node, &["CONFIG", "SET", "cluster-node-timeout", "600000", "appendonly", "no"])
             .expect("the node runs");
     }
-    let shard = cluster.await_whole().into_iter().find(|shard| shard.slots[0].0 == 0);
-    (cluster, shard.expect("slot 0 is served"))
+    let shard = hosts.await_whole().into_iter().find(|shard| shard.slots[0].0 == 0);
+    (hosts, shard.expect("slot 0 is served"))
 }
 
 /// Waits until all other nodes see the primary of a shard in this way.
@@ -32,8 +32,8 @@ fn await_view(what: &str, shard: &Shard, is_so: impl Fn(&NodeLine) -> bool) {
 
 /// Writes to a primary behind a firewall that resets all links. It keeps its role and the writes.
 pub fn reset_all_links() {
-    let (cluster, shard) = patient_cluster();
-    cluster.network.reset_packets_to(shard.primary, || {
+    let (hosts, shard) = patient_cluster();
+    hosts.network.reset_packets_to(shard.primary, || {
         // A link is reset when a packet goes towards the primary: a message, or the acknowledgement of one.
         for node in 0..NODES {
             call(node, &["PUBLISH", "news", "1"]).expect("the node runs");
@@ -46,14 +46,14 @@ pub fn reset_all_links() {
         await_view("nobody suspects the primary", &shard, |line| line.flags == ["master"]);
     });
     await_view("the links are back", &shard, |line| line.connected);
-    assert!(cluster.await_whole().contains(&shard));
+    assert!(hosts.await_whole().contains(&shard));
     assert_eq!(call(shard.primary, &["INCR", KEY]).expect("the primary serves").integer(), WRITES + 1);
 }
 
 /// Kills a primary. Its replica takes over.
 pub fn kill_the_primary() {
-    let (mut cluster, shard) = patient_cluster();
+    let (mut hosts, shard) = patient_cluster();
     await_view("the links are up", &shard, |line| line.connected);
-    cluster.kill(shard.primary);
+    hosts.kill(shard.primary);
     wait::until_ok("the replica takes over", RECOVERY, || shows(shard.replica, "role:master"));
 }

@@ -4,8 +4,8 @@
 //! with two replicas and the same AOF. Its clients go to the primary, and its best replica is promoted at once.
 
 use crate::client::{Address, Client};
+use crate::cluster::Cluster;
 use crate::nodes::{AGREE, await_in_sync_set, await_synchronization};
-use crate::one_address::Shard;
 use crate::program::Program;
 use crate::reply::Value;
 use crate::server::{Server, Setup};
@@ -108,11 +108,11 @@ fn start(program: &Program, lease_ms: &str) -> (Vec<Server>, Vec<u16>) {
     let setup = Setup::of(program).with("appendonly", "yes").with("appendfsync", "always");
     if program.is_subject {
         let setup = setup.cores(2).with("cluster-node-timeout", "5000").with("sync-commit-lease", lease_ms);
-        let shard = Shard::start(&setup.with("sync-commit", "yes").with("min-sync-replicas", "1"), 3);
+        let shard = Cluster::one_address(&setup.with("sync-commit", "yes").with("min-sync-replicas", "1"), 3);
         shard.servers.iter().for_each(|server| await_in_sync_set(server, 3));
         // A node that has been without a majority, as at its start, serves no slots for one node timeout.
         std::thread::sleep(Duration::from_secs(5));
-        return (shard.servers, shard.ports);
+        return (shard.servers, shard.plain_ports);
     }
     let servers: Vec<_> =
         (0..3).map(|_| setup.clone().with("repl-diskless-sync-delay", "0").start()).collect();

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::thread;
 use std::time::Duration;
 
-use ringslot_tests::one_address::Shard;
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::replicas;
 use ringslot_tests::scripts::{ioredis, redis_py, run_checks};
 use ringslot_tests::server::{Server, Setup};
@@ -49,8 +49,8 @@ fn watch(target: u16) -> (u16, Arc<AtomicUsize>) {
 
 /// Runs a program again and again, until it has been connected during ten failovers.
 fn through_failovers(least: u64, mut program: Command) {
-    let shard = Shard::start(&Setup::subject(2), 3);
-    let (port, closed) = watch(shard.ports[2]);
+    let shard = Cluster::one_address(&Setup::subject(2), 3);
+    let (port, closed) = watch(shard.plain_ports[2]);
     program.args(["node", &port.to_string()]);
     let mut done = 0;
     while done < FAILOVERS {

@@ -6,7 +6,8 @@
 use std::fs;
 use std::time::Duration;
 
-use ringslot_tests::nodes::{add_replica, await_cluster, await_in_sync_set, create, is_primary};
+use ringslot_tests::cluster::Cluster;
+use ringslot_tests::nodes::{await_in_sync_set, is_primary, promote};
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::program::{Kind, Program};
 use ringslot_tests::replicas::wait_in_sync;
@@ -16,8 +17,6 @@ use ringslot_tests::{wait, with_peers};
 
 const NODE_TIMEOUT_MS: &str = "2000";
 const PATIENCE: Duration = Duration::from_secs(120);
-/// After this time a manual failover is called off.
-const FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// The places of the shard's primary and replica among the nodes.
 const PRIMARY: usize = 2;
 const REPLICA: usize = 3;
@@ -54,18 +53,18 @@ pub fn fail_over_both_ways(other: &Program, keeping: Keeping) {
 
 /// The programs are those of two voters, the primary and its replica.
 fn fail_over(programs: [&Program; 4], keeping: Keeping) {
-    let mut cluster = Cluster::start(programs, keeping);
-    cluster.crash("a crash", |_, replica| await_takeover(replica));
-    cluster.switch_back();
-    cluster.freeze();
+    let mut run = Run::start(programs, keeping);
+    run.crash("a crash", |_, replica| await_takeover(replica));
+    run.switch_back();
+    run.freeze();
     if keeping != Keeping::InMemory {
-        cluster.switch_back();
-        cluster.crash("a restart from the AOF", |_, _| {});
+        run.switch_back();
+        run.crash("a restart from the AOF", |_, _| {});
     }
     // A primary of Valkey that comes back empty erases the data of its replica.
     if programs[PRIMARY].kind == Kind::Ringslot {
-        cluster.switch_back();
-        cluster.crash("a restart without data", |primary, _| {
+        run.switch_back();
+        run.crash("a restart without data", |primary, _| {
             let has_removed = fs::remove_dir_all(primary.dir().join("appendonlydir")).is_ok();
             assert_eq!(has_removed, keeping != Keeping::InMemory);
         });
@@ -76,75 +75,71 @@ fn await_takeover(replica: &Server) {
     wait::until(PATIENCE, || is_primary(replica).then_some(())).expect("the replica takes over");
 }
 
-/// Repeats CLUSTER FAILOVER until a node is a primary.
-pub fn promote(node: &Server) {
-    wait::until_ok("the replica is promoted", PATIENCE, || {
-        let reply = node.client().call(&["CLUSTER", "FAILOVER"]);
-        wait::until(FAILOVER_TIMEOUT, || is_primary(node).then_some(())).ok_or(reply.text())
-    });
-}
-
-struct Cluster {
-    nodes: Vec<Server>,
+/// A cluster, and the writes that it has to keep.
+struct Run {
+    cluster: Cluster,
     writes: Writes,
     keeping: Keeping,
 }
 
-impl Cluster {
-    fn start(programs: [&Program; 4], keeping: Keeping) -> Cluster {
-        let nodes = programs.map(|program| {
-            let setup = Setup::of(program).cores(2).cluster();
+impl Run {
+    fn start(programs: [&Program; 4], keeping: Keeping) -> Run {
+        let [voter, other_voter, primary, replica] = programs.map(|program| {
             let has_aof = if keeping == Keeping::InMemory { "no" } else { "yes" };
-            let setup = setup.with("appendonly", has_aof).with("appendfsync", "always");
+            let setup = Setup::of(program).cores(2).with("appendonly", has_aof).with("appendfsync", "always");
             let setup = setup.with("repl-diskless-sync-delay", "0");
-            if keeping == Keeping::SyncCommit { setup.with("sync-commit", "yes") } else { setup }.start()
+            if keeping == Keeping::SyncCommit { setup.with("sync-commit", "yes") } else { setup }
         });
-        create(&nodes[..REPLICA].iter().collect::<Vec<_>>());
-        add_replica(&nodes[REPLICA], &nodes[PRIMARY]);
-        let cluster = Cluster { writes: Writes::to(&nodes), nodes: nodes.into(), keeping };
-        cluster.check_after("the start");
+        let cluster = Cluster::create([voter, other_voter, primary]).with_replicas(&replica, &[PRIMARY]);
+        let run = Run { writes: Writes::to(&cluster.servers), cluster, keeping };
+        run.check_after("the start");
         // A handshake has one node timeout, and a busy machine can miss a short one.
-        for node in &cluster.nodes {
+        for node in &run.cluster.servers {
             node.client().call(&["CONFIG", "SET", "cluster-node-timeout", NODE_TIMEOUT_MS]).ok();
         }
-        cluster
+        run
     }
 
     /// Waits until the replica has some new writes.
     fn write(&mut self) {
         self.writes.go_on_during(|| {});
-        wait_in_sync(&mut self.nodes[PRIMARY].client(), &mut self.nodes[REPLICA].client());
+        wait_in_sync(
+            &mut self.cluster.servers[PRIMARY].client(),
+            &mut self.cluster.servers[REPLICA].client(),
+        );
     }
 
     /// Freezes the primary until its replica has taken over.
     fn freeze(&mut self) {
         self.write();
-        freeze(self.nodes[PRIMARY].pid());
-        await_takeover(&self.nodes[REPLICA]);
-        thaw(self.nodes[PRIMARY].pid());
+        freeze(self.cluster.servers[PRIMARY].pid());
+        await_takeover(&self.cluster.servers[REPLICA]);
+        thaw(self.cluster.servers[PRIMARY].pid());
         self.check_after("a freeze");
     }
 
     /// Kills the primary, and starts it again after `meanwhile`.
     fn crash(&mut self, what: &str, meanwhile: impl FnOnce(&Stopped, &Server)) {
         self.write();
-        let stopped = self.nodes.remove(PRIMARY).crash();
-        meanwhile(&stopped, self.nodes.last().expect("the replica is the last node"));
-        self.nodes.insert(PRIMARY, stopped.with("cluster-node-timeout", NODE_TIMEOUT_MS).start_again());
+        self.cluster.restart(PRIMARY, |primary, others| {
+            let stopped = primary.crash();
+            meanwhile(&stopped, others.servers.last().expect("the replica is the last node"));
+            stopped.with("cluster-node-timeout", NODE_TIMEOUT_MS)
+        });
         self.check_after(what);
     }
 
     /// Gives the first primary its role back while clients write.
     fn switch_back(&mut self) {
-        self.writes.go_on_during(|| promote(&self.nodes[PRIMARY]));
+        self.writes.go_on_during(|| promote(&self.cluster.servers[PRIMARY], &[]));
         self.check_after("a manual failover");
     }
 
     fn check_after(&self, what: &str) {
-        println!("{what} of {}", self.nodes[PRIMARY].program());
-        await_cluster(&self.nodes);
+        println!("{what} of {}", self.cluster.servers[PRIMARY].program());
+        self.cluster.await_whole();
         if self.keeping == Keeping::SyncCommit {
-            self.nodes[PRIMARY..].iter().for_each(|node| await_in_sync_set(node, 2));
+            self.cluster.servers[PRIMARY..].iter().for_each(|node| await_in_sync_set(node, 2));
         }
         self.writes.assert_none_is_lost();
     }

@@ -8,7 +8,7 @@ mod cluster_scan;
 mod failover;
 mod forming;
 mod local_cluster;
-pub mod mixed_failovers;
+mod mixed_failovers;
 mod one_address;
 mod pods;
 mod reports;

@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::{Address, Client};
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::failovers::balanced::Balancer;
 use ringslot_tests::namespaces::in_own_network;
 use ringslot_tests::nodes::{self, AGREE};
-use ringslot_tests::one_address::Shard;
 use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::{Server, Setup, free_port};
 use ringslot_tests::{process, replicas, wait};
 
 use crate::access::acl::{raw_reply, say};
 
-fn three() -> Shard {
-    Shard::start(&Setup::subject(2), 3)
+fn three() -> Cluster {
+    Cluster::one_address(&Setup::subject(2), 3)
 }
 
 #[track_caller]
@@ -36,7 +36,7 @@ fn texts(reply: &Value) -> Vec<String> {
 fn each_node_looks_like_a_standalone_primary() {
     let shard = three();
     for node in 0..3 {
-        let mut client = shard.client(node);
+        let mut client = shard.plain_client(node);
         let info = say(&mut client, "INFO").text();
         for line in ["redis_mode:standalone", "role:master", "cluster_enabled:0"] {
             assert!(info.contains(line), "{line}: {info}");
@@ -66,8 +66,8 @@ fn each_node_looks_like_a_standalone_primary() {
 
 #[test]
 fn the_cluster_port_refuses_what_would_fail_with_several_shards() {
-    let shard = Shard::start(&Setup::subject(2), 1);
-    let (mut plain, mut on_trial) = (shard.client(0), shard.servers[0].client());
+    let shard = Cluster::one_address(&Setup::subject(2), 1);
+    let (mut plain, mut on_trial) = (shard.plain_client(0), shard.servers[0].client());
     let mut exempt = shard.servers[0].client();
     say(&mut exempt, "CLIENT CAPA cross-slot").ok();
     for line in [
@@ -89,7 +89,7 @@ fn the_cluster_port_refuses_what_would_fail_with_several_shards() {
         ("WATCH a;MULTI;INCR b;EXEC", "CROSSSLOT"),
     ] {
         for (client, is_refused) in [(&mut on_trial, true), (&mut plain, false), (&mut exempt, false)] {
-            let next = say(&mut shard.client(0), "TS.GET load").items()[0].integer() + 10;
+            let next = say(&mut shard.plain_client(0), "TS.GET load").items()[0].integer() + 10;
             let lines = lines.replace("NEXT", &next.to_string());
             let replies: String = lines.split(';').map(|line| raw_reply(client, line)).collect();
             let has_error = replies.lines().any(|line| line.starts_with('-'));
@@ -119,7 +119,7 @@ fn a_replica_that_gets_a_plain_port_before_its_primary_stays_ready() {
 
 #[test]
 fn a_second_shard_is_refused_with_the_reason() {
-    let (shard, other) = (Shard::start(&Setup::subject(1), 1), Setup::subject(1).cluster().start());
+    let (shard, other) = (Cluster::one_address(&Setup::subject(1), 1), Setup::subject(1).cluster().start());
     let mut client = shard.servers[0].client();
     client.call(&["CLUSTER", "MEET", "127.0.0.1", &other.port().to_string()]).ok();
     let id = nodes::my_id(&mut other.client());
@@ -140,7 +140,7 @@ fn a_second_shard_is_refused_with_the_reason() {
 fn a_client_by_tls_has_its_own_rights_and_address_and_keeps_them() {
     let authority = Authority::new("plain");
     let setup = Setup::subject(2).tls(&authority).with("tls-cluster", "yes").with("tls-replication", "yes");
-    let shard = Shard::with_directive("tls-plain-port", &setup, 3);
+    let shard = Cluster::one_address_by("tls-plain-port", &setup, 3);
     for server in &shard.servers {
         let node = "+psync +replconf +ping +cluster|failover +cluster|nodes +relay";
         for line in [
@@ -153,7 +153,7 @@ fn a_client_by_tls_has_its_own_rights_and_address_and_keeps_them() {
     }
     let credentials = authority.trusted_by(Some(&authority.issue("client")));
     let connect = |node: usize| {
-        Client::connect(&Address::Tls(shard.ports[node], credentials.clone())).expect("it listens")
+        Client::connect(&Address::Tls(shard.plain_ports[node], credentials.clone())).expect("it listens")
     };
     let mut clients = [0, 2].map(connect);
     clients.iter_mut().for_each(|client| say(client, "AUTH shop secret").ok());
@@ -181,7 +181,7 @@ fn connections_go_on_after_a_hand_over() {
     // The clients are at the primary, at its successor, and at the third node.
     for (round, place) in [0, 1, 2].into_iter().enumerate() {
         let client = |lines: &[&str]| {
-            let mut client = shard.client((primary + place) % 3);
+            let mut client = shard.plain_client((primary + place) % 3);
             lines.iter().for_each(|line| assert!(!say(&mut client, line).is_error(), "{line}"));
             client
         };
@@ -228,11 +228,13 @@ fn connections_go_on_after_a_hand_over() {
 #[test]
 fn hand_overs_under_load_repeat_no_command_and_lose_no_message() {
     for sync_commit in ["no", "yes"] {
-        let shard =
-            Shard::start(&Setup::subject(2).with("sync-commit", sync_commit).with("appendonly", "yes"), 3);
+        let shard = Cluster::one_address(
+            &Setup::subject(2).with("sync-commit", sync_commit).with("appendonly", "yes"),
+            3,
+        );
         let is_over = AtomicBool::new(false);
         let work = |node: usize| {
-            let (mut client, mut subscriber) = (shard.client(node), shard.client((node + 1) % 3));
+            let (mut client, mut subscriber) = (shard.plain_client(node), shard.plain_client((node + 1) % 3));
             let (name, mut count) = (node.to_string(), 0);
             subscriber.call(&["SUBSCRIBE", &name]);
             while !is_over.load(Relaxed) {
@@ -253,7 +255,7 @@ fn hand_overs_under_load_repeat_no_command_and_lose_no_message() {
         std::thread::scope(|scope| {
             (0..3).for_each(|node| drop(scope.spawn(move || work(node))));
             scope.spawn(|| {
-                let mut worker = shard.client(2);
+                let mut worker = shard.plain_client(2);
                 while !is_over.load(Relaxed) {
                     assert_eq!(raw_reply(&mut worker, "BLPOP jobs 0.002"), "*-1\r\n");
                 }
@@ -275,10 +277,10 @@ fn hand_overs_under_load_repeat_no_command_and_lose_no_message() {
 
 #[test]
 fn subscribers_outlast_a_hundred_hand_overs() {
-    let shard = Shard::start(&Setup::subject(4), 3);
-    let mut subscribers: Vec<Client> = (0..12).map(|number| shard.client(number % 3)).collect();
+    let shard = Cluster::one_address(&Setup::subject(4), 3);
+    let mut subscribers: Vec<Client> = (0..12).map(|number| shard.plain_client(number % 3)).collect();
     subscribers.iter_mut().for_each(|subscriber| drop(say(subscriber, "SUBSCRIBE news")));
-    let mut publisher = shard.client(0);
+    let mut publisher = shard.plain_client(0);
     for round in 1..=100 {
         shard.hand_over(round % 3);
         assert_eq!(publisher.call(&["PUBLISH", "news", &round.to_string()]).integer(), 12);
@@ -291,7 +293,7 @@ fn subscribers_outlast_a_hundred_hand_overs() {
 #[test]
 fn a_wait_goes_on_at_the_successor() {
     let shard = three();
-    let mut client = shard.client(2);
+    let mut client = shard.plain_client(2);
     say(&mut client, "SET key 1").ok();
     client.send(&["WAIT", "3", "3000"]).expect("sent");
     await_count(&shard.servers[0], "blocked_clients", 1);
@@ -304,7 +306,7 @@ fn a_client_that_writes_all_before_it_reads_outlasts_a_hand_over() {
     let shard = three();
     let command = encode(&["ECHO", &"x".repeat(1_000)]);
     for round in 1..=3 {
-        let mut clients = [0, 1, 2].map(|node| shard.client(node));
+        let mut clients = [0, 1, 2].map(|node| shard.plain_client(node));
         clients.iter_mut().for_each(|client| client.send_raw(&command.repeat(6_000)).expect("sent"));
         shard.hand_over(round % 3);
         std::thread::scope(|scope| {
@@ -322,7 +324,7 @@ fn a_client_that_writes_all_before_it_reads_outlasts_a_hand_over() {
 #[test]
 fn a_scan_misses_no_key_across_a_hand_over() {
     let shard = three();
-    let mut client = shard.client(2);
+    let mut client = shard.plain_client(2);
     client.pipeline(&(0..500).map(|key| vec!["SET".into(), key.to_string(), "v".into()]).collect::<Vec<_>>());
     let (mut cursor, mut found) = ("0".to_owned(), BTreeSet::new());
     for step in 0.. {
@@ -340,8 +342,8 @@ fn a_scan_misses_no_key_across_a_hand_over() {
 
 #[test]
 fn a_crash_closes_the_relayed_clients_and_is_noticed_before_the_node_timeout() {
-    let mut shard = Shard::start(&Setup::subject(2).with("cluster-node-timeout", "3600000"), 3);
-    let mut worker = shard.client(1);
+    let mut shard = Cluster::one_address(&Setup::subject(2).with("cluster-node-timeout", "3600000"), 3);
+    let mut worker = shard.plain_client(1);
     say(&mut worker, "SET key 1").ok();
     assert_eq!(say(&mut worker, "WAIT 2 0").integer(), 2);
     worker.send(&["BLPOP", "jobs", "0"]).expect("sent");
@@ -350,14 +352,14 @@ fn a_crash_closes_the_relayed_clients_and_is_noticed_before_the_node_timeout() {
     assert_eq!(worker.read_to_close().expect("it is closed"), b"");
     // New clients wait for the election.
     for node in 1..3 {
-        assert_eq!(say(&mut shard.client(node), "INCR key").integer(), 1 + node as i64);
+        assert_eq!(say(&mut shard.plain_client(node), "INCR key").integer(), 1 + node as i64);
     }
 }
 
 #[test]
 fn a_forced_failover_closes_all_clients() {
     let shard = three();
-    let mut clients = [0, 1, 2].map(|node| shard.client(node));
+    let mut clients = [0, 1, 2].map(|node| shard.plain_client(node));
     clients.iter_mut().for_each(|client| say(client, "SET key 1").ok());
     say(&mut shard.servers[1].client(), "CLUSTER FAILOVER FORCE").ok();
     clients.iter_mut().for_each(|client| assert_eq!(client.read_to_close().expect("it is closed"), b""));
@@ -366,7 +368,7 @@ fn a_forced_failover_closes_all_clients() {
 #[test]
 fn the_clients_of_other_nodes_outlast_a_primary_that_stops() {
     let mut shard = three();
-    let mut clients = [1, 2].map(|node| shard.client(node));
+    let mut clients = [1, 2].map(|node| shard.plain_client(node));
     clients.iter_mut().for_each(|client| say(client, "SELECT 5").ok());
     say(&mut clients[0], "SET key 0").ok();
     assert!(shard.servers.remove(0).stop().status.success());
@@ -375,15 +377,15 @@ fn the_clients_of_other_nodes_outlast_a_primary_that_stops() {
 
 #[test]
 fn a_worker_that_has_gone_takes_no_job_and_a_half_closed_client_gets_its_replies() {
-    let shard = Shard::start(&Setup::subject(2), 2);
-    let mut worker = shard.client(1);
+    let shard = Cluster::one_address(&Setup::subject(2), 2);
+    let mut worker = shard.plain_client(1);
     worker.send(&["BLPOP", "jobs", "0"]).expect("sent");
     await_count(&shard.servers[0], "blocked_clients", 1);
     await_count(&shard.servers[1], "relayed_clients", 1);
     drop(worker);
     await_count(&shard.servers[0], "blocked_clients", 0);
     await_count(&shard.servers[1], "relayed_clients", 0);
-    let mut socket = std::net::TcpStream::connect(("127.0.0.1", shard.ports[1])).expect("it listens");
+    let mut socket = std::net::TcpStream::connect(("127.0.0.1", shard.plain_ports[1])).expect("it listens");
     std::io::Write::write_all(&mut socket, b"RPUSH jobs 1\r\nLLEN jobs\r\n").expect("sent");
     socket.shutdown(std::net::Shutdown::Write).expect("it is open");
     assert_eq!(std::io::read_to_string(socket).expect("replies"), ":1\r\n:1\r\n");
@@ -391,9 +393,9 @@ fn a_worker_that_has_gone_takes_no_job_and_a_half_closed_client_gets_its_replies
 
 #[test]
 fn a_primary_and_a_relay_that_lose_each_other_end_their_links() {
-    let shard = Shard::start(&Setup::subject(2), 2);
+    let shard = Cluster::one_address(&Setup::subject(2), 2);
     let lose = |frozen: usize, check: &dyn Fn(Client)| {
-        let (mut worker, mut operator) = (shard.client(1), shard.servers[1 - frozen].client());
+        let (mut worker, mut operator) = (shard.plain_client(1), shard.servers[1 - frozen].client());
         worker.send(&["BRPOP", "jobs", "0"]).expect("sent");
         await_count(&shard.servers[0], "blocked_clients", 1);
         process::freeze(shard.servers[frozen].pid());
@@ -410,7 +412,7 @@ fn a_primary_and_a_relay_that_lose_each_other_end_their_links() {
 #[ignore = "needs namespaces and iptables: make test-all"]
 fn links_that_are_cut_end_on_both_sides_although_the_bus_works() {
     in_own_network(|| {
-        let shard = Shard::start(&Setup::subject(2), 2);
+        let shard = Cluster::one_address(&Setup::subject(2), 2);
         let set_timeout = |ms: &str| {
             shard
                 .servers
@@ -421,7 +423,7 @@ fn links_that_are_cut_end_on_both_sides_although_the_bus_works() {
         std::fs::write("/proc/sys/net/ipv4/tcp_retries2", "4").expect("the network is ours");
         // A link keeps the timeout with which it began.
         set_timeout("1999");
-        let (mut worker, mut producer) = (shard.client(1), shard.client(0));
+        let (mut worker, mut producer) = (shard.plain_client(1), shard.plain_client(0));
         worker.send(&["BRPOP", "jobs", "0"]).expect("sent");
         await_count(&shard.servers[0], "blocked_clients", 1);
         set_timeout("3600000");
@@ -449,11 +451,11 @@ fn links_that_are_cut_end_on_both_sides_although_the_bus_works() {
 #[test]
 fn clients_of_plain_ports_leave_room_for_a_replica() {
     for node in [0, 1] {
-        let mut shard = Shard::start(&Setup::subject(2).with("maxclients", "64"), 3);
+        let mut shard = Cluster::one_address(&Setup::subject(2).with("maxclients", "64"), 3);
         let (stopped, mut pool) = (shard.servers.remove(2).crash(), Vec::new());
         let mut operator = shard.servers[0].client();
         for _ in 0..80 {
-            let mut client = shard.client(node);
+            let mut client = shard.plain_client(node);
             pool.extend(client.try_call(&["PING"]).is_ok_and(|reply| !reply.is_error()).then_some(client));
         }
         assert!((48..56).contains(&pool.len()), "{}", pool.len());
@@ -470,7 +472,7 @@ fn short_connections_use_up_no_ports() {
     in_own_network(|| {
         // By default, Linux uses ports in TIME_WAIT again on loopback.
         std::fs::write("/proc/sys/net/ipv4/tcp_tw_reuse", "0").expect("the network is ours");
-        let shard = Shard::start(&Setup::subject(2), 2);
+        let shard = Cluster::one_address(&Setup::subject(2), 2);
         let primary = format!("0100007F:{:04X}", shard.servers[0].port());
         let ports = || {
             let table = std::fs::read_to_string("/proc/net/tcp").expect("the kernel has it");
@@ -478,7 +480,7 @@ fn short_connections_use_up_no_ports() {
         };
         let before = ports();
         for count in 1..=600 {
-            let mut client = shard.client(1);
+            let mut client = shard.plain_client(1);
             assert_eq!(say(&mut client, "INCR visits").integer(), count);
             // Some clients do not read their last reply.
             client.send_raw(["", "PING\r\n", "QUIT\r\n"][count as usize % 3].as_bytes()).expect("sent");
@@ -488,11 +490,11 @@ fn short_connections_use_up_no_ports() {
 }
 
 /// Returns a client that the load balancer has sent to this node.
-fn balanced_to(shard: &Shard, node: usize) -> Client {
+fn balanced_to(shard: &Cluster, node: usize) -> Client {
     wait::until_ok("a client comes to the node", AGREE, || {
         let mut client = Client::connect(&Address::Port(6379)).map_err(|error| error.to_string())?;
         let info = client.try_call(&["CLIENT", "INFO"]).map_err(|error| error.to_string())?.text();
-        info.contains(&format!("laddr=127.0.0.1:{} ", shard.ports[node])).then_some(client).ok_or(info)
+        info.contains(&format!("laddr=127.0.0.1:{} ", shard.plain_ports[node])).then_some(client).ok_or(info)
     })
 }
 
@@ -501,7 +503,7 @@ fn balanced_to(shard: &Shard, node: usize) -> Client {
 fn a_reload_of_haproxy_leaves_no_client_without_health_checks() {
     in_own_network(|| {
         let shard = three();
-        let mut balancer = Balancer::start(|node| format!("127.0.0.1:{}", shard.ports[node]));
+        let mut balancer = Balancer::start(|node| format!("127.0.0.1:{}", shard.plain_ports[node]));
         let [mut worker, mut subscriber] = [1, 2].map(|node| balanced_to(&shard, node));
         worker.send(&["BRPOP", "jobs", "0"]).expect("sent");
         say(&mut subscriber, "SUBSCRIBE news");
@@ -523,7 +525,7 @@ fn a_reload_of_haproxy_leaves_no_client_without_health_checks() {
 fn haproxy_closes_the_clients_of_a_frozen_node_and_none_of_a_full_one() {
     in_own_network(|| {
         let shard = three();
-        let _balancer = Balancer::start(|node| format!("127.0.0.1:{}", shard.ports[node]));
+        let _balancer = Balancer::start(|node| format!("127.0.0.1:{}", shard.plain_ports[node]));
         let [mut first, mut second, mut third] = [0, 1, 2].map(|node| balanced_to(&shard, node));
         say(&mut first, "CONFIG SET maxclients 1").ok();
         process::freeze(shard.servers[2].pid());
@@ -533,9 +535,9 @@ fn haproxy_closes_the_clients_of_a_frozen_node_and_none_of_a_full_one() {
 }
 
 /// Starts a primary and a relay that does not replicate, so that its memory is that of relaying.
-fn primary_and_witness() -> (Shard, Server, u16) {
+fn primary_and_witness() -> (Cluster, Server, u16) {
     let setup = Setup::subject(2).with("cluster-node-timeout", "60000");
-    let (shard, port) = (Shard::start(&setup, 1), free_port());
+    let (shard, port) = (Cluster::one_address(&setup, 1), free_port());
     let relay = setup.cluster().with("cluster-witness", "yes").with("plain-port", &port.to_string()).start();
     relay.client().call(&["CLUSTER", "MEET", "127.0.0.1", &shard.servers[0].port().to_string()]).ok();
     assert_eq!(say(&mut Client::to_port(port), "PING").text(), "PONG");

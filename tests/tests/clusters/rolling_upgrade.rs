@@ -10,12 +10,10 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::Duration;
 
 use ringslot_tests::client::{Address, Client};
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::generator::{Family, Generator, Group, Step};
 use ringslot_tests::mirror::Mirror;
-use ringslot_tests::nodes::{
-    add_replica, await_cluster, await_in_sync_set, await_synchronization, create, is_primary, moved_to,
-};
-use ringslot_tests::one_address::Shard;
+use ringslot_tests::nodes::{await_in_sync_set, is_primary, moved_to, promote};
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{differences, info, is_forgotten};
@@ -24,7 +22,7 @@ use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::wait;
 use ringslot_tests::writes::Writes;
 
-use super::mixed_failovers::{Keeping, fail_over_both_ways, promote};
+use super::mixed_failovers::{Keeping, fail_over_both_ways};
 use crate::access::acl::say;
 
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -91,7 +89,7 @@ fn a_half_upgraded_cluster_with_sync_commit_fails_over_both_ways() {
 fn with_one_address_and_shared_settings() {
     let old = last_release();
     let setup = Setup::of(&old).cores(2).with("appendonly", "yes").with(SECRET.0, SECRET.1);
-    let mut shard = Shard::start(&setup.with("config-cluster", "yes"), 3);
+    let mut shard = Cluster::one_address(&setup.with("config-cluster", "yes"), 3);
     store(&shard.servers[0]);
     let standby = Setup::subject(1).start();
     let mut mirror = Mirror::between(&shard.servers[0], &standby, &["--standby"]).following();
@@ -99,14 +97,14 @@ fn with_one_address_and_shared_settings() {
     share_setting(&shard.servers, 0, count);
     for program in [Program::subject(), old] {
         for at in 0..3 {
-            restart(&mut shard.servers, at, &program);
-            await_cluster(&shard.servers);
+            restart(&mut shard, at, &program);
+            shard.await_whole();
             await_setting(&shard.servers, count);
             for primary in [(at + 1) % 3, at] {
                 shard.hand_over(primary);
                 for node in 0..3 {
                     count += 1;
-                    assert_eq!(say(&mut shard.client(node), "INCR count").integer(), count);
+                    assert_eq!(say(&mut shard.plain_client(node), "INCR count").integer(), count);
                 }
                 share_setting(&shard.servers, primary, count);
                 assert_is_stored(&shard.servers[primary]);
@@ -158,10 +156,12 @@ fn assert_is_stored(primary: &Server) {
     }
 }
 
-fn restart(nodes: &mut Vec<Server>, at: usize, program: &Program) {
-    let stopped = nodes.remove(at).stop();
-    assert!(stopped.status.success(), "{}", stopped.status);
-    nodes.insert(at, stopped.replaced_by(program).start_again());
+fn restart(cluster: &mut Cluster, at: usize, program: &Program) {
+    cluster.restart(at, |server, _| {
+        let stopped = server.stop();
+        assert!(stopped.status.success(), "{}", stopped.status);
+        stopped.replaced_by(program)
+    });
 }
 
 fn last_release() -> Program {
@@ -171,77 +171,79 @@ fn last_release() -> Program {
 
 fn upgrade_and_go_back(directives: &[(&str, &str)]) {
     let old = last_release();
-    let setup = Setup::of(&old).cores(2).cluster().with("repl-diskless-sync-delay", "0");
+    let setup = Setup::of(&old).cores(2).with("repl-diskless-sync-delay", "0");
     let setup = directives.iter().fold(setup, |setup, (name, value)| setup.with(name, value));
-    let mut cluster = Cluster::start(&setup, directives.contains(&("sync-commit", "yes")));
-    let mut writes = Writes::to(&cluster.nodes);
+    let mut upgrade = Upgrade::start(&setup, directives.contains(&("sync-commit", "yes")));
+    let mut writes = Writes::to(&upgrade.cluster.servers);
     for program in [Program::subject(), old] {
-        let steps: [&dyn Fn(&mut Cluster); 3] = [
-            &|cluster| cluster.restart_replicas(&program),
-            &|cluster| cluster.promote_replicas(),
-            &|cluster| cluster.restart_replicas(&program),
+        let steps: [&dyn Fn(&mut Upgrade); 3] = [
+            &|upgrade| upgrade.restart_replicas(&program),
+            &|upgrade| upgrade.promote_replicas(),
+            &|upgrade| upgrade.restart_replicas(&program),
         ];
         for step in steps {
             let seed = writes.count() as u64;
-            writes.go_on_during(|| cluster.under_random_commands(seed, step));
+            writes.go_on_during(|| upgrade.under_random_commands(seed, step));
             writes.assert_none_is_lost();
-            cluster.assert_copies_are_equal();
-            cluster.nodes.iter().filter(|node| is_primary(node)).for_each(assert_is_stored);
+            upgrade.assert_copies_are_equal();
+            upgrade.cluster.primaries().into_iter().for_each(assert_is_stored);
         }
-        assert!(cluster.nodes.iter().all(|node| node.program().path == program.path));
+        assert!(upgrade.cluster.servers.iter().all(|node| node.program().path == program.path));
         println!("all nodes run {program}, and have all {} writes", writes.count());
     }
 }
 
-/// Three shards of two nodes.
-struct Cluster {
-    nodes: Vec<Server>,
+/// The steps of an upgrade of three shards with two nodes each.
+struct Upgrade {
+    cluster: Cluster,
     has_sync_commit: bool,
 }
 
-impl Cluster {
-    fn start(setup: &Setup, has_sync_commit: bool) -> Cluster {
-        let nodes: Vec<Server> = (0..6).map(|_| setup.clone().start()).collect();
-        create(&nodes[..3].iter().collect::<Vec<_>>());
-        (3..6).for_each(|replica| add_replica(&nodes[replica], &nodes[replica - 3]));
-        nodes[3..].iter().for_each(await_synchronization);
-        let cluster = Cluster { nodes, has_sync_commit };
-        cluster.settle();
-        for primary in &cluster.nodes[..3] {
+impl Upgrade {
+    fn start(setup: &Setup, has_sync_commit: bool) -> Upgrade {
+        let cluster = Cluster::create(vec![setup.clone(); 3]).with_replicas(setup, &[0, 1, 2]);
+        let upgrade = Upgrade { cluster, has_sync_commit };
+        upgrade.settle();
+        for primary in &upgrade.cluster.servers[..3] {
             assert_eq!(primary.client().call(&["FUNCTION", "LOAD", LIBRARY]).text(), "kept");
         }
-        store(&cluster.nodes[0]);
-        cluster
+        store(&upgrade.cluster.servers[0]);
+        upgrade
     }
 
     fn settle(&self) {
-        await_cluster(&self.nodes);
-        self.nodes.iter().filter(|_| self.has_sync_commit).for_each(|node| await_in_sync_set(node, 2));
+        self.cluster.await_whole();
+        self.cluster
+            .servers
+            .iter()
+            .filter(|_| self.has_sync_commit)
+            .for_each(|node| await_in_sync_set(node, 2));
     }
 
     /// Returns the places of the replicas among the nodes.
     fn replicas(&self) -> Vec<usize> {
-        let replicas: Vec<usize> = (0..self.nodes.len()).filter(|&at| !is_primary(&self.nodes[at])).collect();
+        let replicas: Vec<usize> =
+            (0..self.cluster.servers.len()).filter(|&at| !is_primary(&self.cluster.servers[at])).collect();
         assert_eq!(replicas.len(), 3);
         replicas
     }
 
     fn restart_replicas(&mut self, program: &Program) {
         for at in self.replicas() {
-            restart(&mut self.nodes, at, program);
+            restart(&mut self.cluster, at, program);
             self.settle();
         }
     }
 
     fn promote_replicas(&self) {
-        for replica in self.replicas().into_iter().map(|at| &self.nodes[at]) {
-            promote(replica);
+        for at in self.replicas() {
+            promote(&self.cluster.servers[at], &[]);
             self.settle();
         }
     }
 
-    fn under_random_commands(&mut self, seed: u64, task: impl FnOnce(&mut Cluster)) {
-        let ports: Vec<u16> = self.nodes.iter().map(Server::port).collect();
+    fn under_random_commands(&mut self, seed: u64, task: impl FnOnce(&mut Upgrade)) {
+        let ports = self.cluster.ports();
         let (goes_on, end) = mpsc::channel();
         let sender = std::thread::spawn(move || send_random_commands(seed, &ports, &end));
         task(self);
@@ -251,7 +253,7 @@ impl Cluster {
 
     /// With sync commit, replicas serve no keys. So they are compared by the digest of all their data.
     fn assert_copies_are_equal(&self) {
-        for replica in self.replicas().into_iter().map(|at| &self.nodes[at]) {
+        for replica in self.replicas().into_iter().map(|at| &self.cluster.servers[at]) {
             let port = info(&mut replica.client(), "replication", "master_port").parse().expect("a port");
             let (mut primary, mut replica) = (Client::to_port(port), replica.client());
             if self.has_sync_commit {

@@ -1,8 +1,8 @@
 //! Tests clusters with fewer than three shards, in which replicas and witnesses vote.
 
 use crate::access::acl::say;
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::nodes::is_primary;
-use ringslot_tests::one_address::Shard;
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::{nodes, preload, process, wait};
@@ -104,9 +104,11 @@ fn the_last_of_two_voters_of_sync_commit_goes_on_when_the_other_is_forgotten() {
 fn a_silent_primary_is_replaced_after_the_clocks_were_set_back() {
     let dir = TempDir::new("clock");
     let library = preload::compile(&format!("#define FOLDER {:?}{CLOCK}", dir.path()), dir.path());
-    let shard =
-        Shard::start(&Setup::subject(1).with("cluster-node-timeout", "2000").env("LD_PRELOAD", &library), 3);
-    let mut client = shard.client(0);
+    let shard = Cluster::one_address(
+        &Setup::subject(1).with("cluster-node-timeout", "2000").env("LD_PRELOAD", &library),
+        3,
+    );
+    let mut client = shard.plain_client(0);
     std::fs::write(dir.path().join("back"), "").expect("our own directory");
     say(&mut client, "SET key 1").ok();
     assert_eq!(say(&mut client, "WAIT 2 0").integer(), 2);

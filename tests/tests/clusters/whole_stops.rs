@@ -6,7 +6,8 @@
 use std::sync::mpsc;
 use std::time::Duration;
 
-use ringslot_tests::nodes::{add_replica, await_cluster, await_synchronization, create};
+use ringslot_tests::cluster::Cluster;
+use ringslot_tests::nodes::await_cluster;
 use ringslot_tests::process;
 use ringslot_tests::random::Random;
 use ringslot_tests::server::{Server, Setup, Stopped};
@@ -37,14 +38,9 @@ fn with_an_aof_no_acknowledged_write_is_lost() {
 fn stop_and_start(appendonly: &str, salt: u64) {
     let seed = number("RINGSLOT_SEED", 1) as u64;
     let mut random = Random::new(seed ^ salt);
-    let setup =
-        Setup::subject(1).cluster().with("repl-diskless-sync-delay", "0").with("appendonly", appendonly);
+    let setup = Setup::subject(1).with("repl-diskless-sync-delay", "0").with("appendonly", appendonly);
     let setup = setup.with("cluster-replica-validity-factor", "0").with("save", "3600 1");
-    let mut nodes: Vec<Server> = (0..6).map(|_| setup.clone().start()).collect();
-    create(&nodes[..3].iter().collect::<Vec<_>>());
-    (3..6).for_each(|replica| add_replica(&nodes[replica], &nodes[replica - 3]));
-    nodes[3..].iter().for_each(await_synchronization);
-    await_cluster(&nodes);
+    let mut nodes = Cluster::create(vec![setup.clone(); 3]).with_replicas(&setup, &[0, 1, 2]).servers;
     let mut writes = Writes::to(&nodes);
 
     for round in 0..number("RINGSLOT_STOPS", 1) {

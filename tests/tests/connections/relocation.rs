@@ -5,8 +5,8 @@ use std::time::Duration;
 use ringslot_tests::active_cores::force;
 use ringslot_tests::certificates::Authority;
 use ringslot_tests::client::Client;
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::nodes::sum_of_cores;
-use ringslot_tests::one_address::Shard;
 use ringslot_tests::reply::{Value, encode};
 use ringslot_tests::server::{Setup, TempDir, free_port};
 use ringslot_tests::wait;
@@ -128,10 +128,10 @@ fn a_client_of_the_port_of_a_core_follows_its_slice() {
 
 #[test]
 fn relayed_clients_move_with_their_links() {
-    let shard = Shard::start(&Setup::subject(2), 2);
+    let shard = Cluster::one_address(&Setup::subject(2), 2);
     let mut admin = shard.servers[1].client();
     follow(&mut admin, 1, || ());
-    let mut round = pipelines(|| shard.client(1));
+    let mut round = pipelines(|| shard.plain_client(1));
     round();
     for cores in [2, 1] {
         let before = moved(&mut admin);

@@ -1,10 +1,11 @@
 //! Tests beside a real Redis who serves transactions and scripts while a slot moves.
 
 use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{create, my_id};
+use ringslot_tests::cluster::Cluster;
+use ringslot_tests::nodes::my_id;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
-use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::server::Setup;
 
 /// The slot of the tag `a`, which moves from the last node to the first. The tags `b` and `d` have slots that stay on these
 /// two nodes.
@@ -25,16 +26,15 @@ const FORMS: &[&str] = &[
 ];
 
 /// Three primaries, and a client of the source and of the target of the slot.
-struct Cluster {
-    servers: [Server; 3],
+struct MovingSlot {
+    cluster: Cluster,
     clients: [Client; 2],
 }
 
-impl Cluster {
-    fn start(program: &Program, cores: usize) -> Cluster {
-        let servers = [(); 3].map(|()| Setup::of(program).cores(cores).cluster().start());
-        create(&servers.each_ref());
-        let (mut source, mut target) = (servers[2].client(), servers[0].client());
+impl MovingSlot {
+    fn start(program: &Program, cores: usize) -> MovingSlot {
+        let cluster = Cluster::create(vec![Setup::of(program).cores(cores); 3]);
+        let (mut source, mut target) = (cluster.servers[2].client(), cluster.servers[0].client());
         let (source_id, target_id) = (my_id(&mut source), my_id(&mut target));
         source.call(&["MSET", "{a}source", "v", "{a}source2", "v"]).ok();
         target.call(&["CLUSTER", "SETSLOT", MOVING, "IMPORTING", &source_id]).ok();
@@ -43,13 +43,13 @@ impl Cluster {
             target.call(&["ASKING"]).ok();
             target.call(&["SET", key, "v"]).ok();
         }
-        Cluster { servers, clients: [source, target] }
+        MovingSlot { cluster, clients: [source, target] }
     }
 
     /// Returns the replies of a node, with the numbers of nodes in place of their ports.
     fn replies(&mut self, node: usize, commands: &[Vec<&str>]) -> String {
         let replies = format!("{:?}", self.clients[node].pipeline(commands));
-        let ports = self.servers.iter().map(Server::port).enumerate();
+        let ports = self.cluster.ports().into_iter().enumerate();
         ports.fold(replies, |text, (number, port)| {
             text.replace(&format!(":{port}"), &format!(":node{number}"))
         })
@@ -77,14 +77,14 @@ fn request(random: &mut Random) -> Vec<Vec<&'static str>> {
 #[test]
 #[ignore = "needs Redis: make test-all"]
 fn transactions_and_scripts_are_redirected_as_by_redis() {
-    let mut theirs = Cluster::start(&Program::reference(), 1);
+    let mut theirs = MovingSlot::start(&Program::reference(), 1);
     for cores in [1, 2] {
-        let (mut ours, mut random) = (Cluster::start(&Program::subject(), cores), Random::new(1));
+        let (mut ours, mut random) = (MovingSlot::start(&Program::subject(), cores), Random::new(1));
         for _ in 0..3_000 {
             let (node, commands) = (random.below(2), request(&mut random));
             if random.one_in(50) {
                 // The next connection may belong to another core.
-                ours.clients = [ours.servers[2].client(), ours.servers[0].client()];
+                ours.clients = [ours.cluster.servers[2].client(), ours.cluster.servers[0].client()];
             }
             let expected = theirs.replies(node, &commands);
             assert_eq!(ours.replies(node, &commands), expected, "{cores} cores, node {node}: {commands:?}");

@@ -1,8 +1,8 @@
 //! `ringslot status`. The crate `console` has the tests of the judgement.
 
 use ringslot_tests::client::Client;
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::nodes::{self, AGREE};
-use ringslot_tests::one_address::Shard;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{self, count};
 use ringslot_tests::server::{Setup, free_port};
@@ -30,8 +30,8 @@ fn await_status(ports: &[u16], wanted: i32, part: &str) -> Value {
 
 #[test]
 fn the_exit_code_follows_a_cluster_down() {
-    let Shard { mut servers, ports: plain } =
-        Shard::start(&Setup::subject(1).with("cluster-node-timeout", "2000"), 3);
+    let Cluster { mut servers, plain_ports: plain } =
+        Cluster::one_address(&Setup::subject(1).with("cluster-node-timeout", "2000"), 3);
     let ports: Vec<u16> = servers.iter().rev().map(|server| server.port()).collect();
     servers[0].client().call(&["SET", "key", "value"]).ok();
     let found = await_status(&ports, 0, "\"lag_bytes\": 0");
@@ -88,7 +88,7 @@ fn a_primary_that_takes_no_writes_is_critical() {
 fn a_script_or_function_that_does_not_end_is_named_with_the_price_of_a_stop() {
     let library = "#!lua name=l\nredis.register_function('spin', function() while true do end end)";
     let setup = Setup::subject(2).with("busy-reply-threshold", "10");
-    let (alone, shard) = (setup.clone().start(), Shard::start(&setup, 2));
+    let (alone, shard) = (setup.clone().start(), Cluster::one_address(&setup, 2));
     let ports = [0, 1].map(|node| shard.servers[node].port());
     for (server, seeds) in [(&alone, &[alone.port()][..]), (&shard.servers[0], &ports[..])] {
         let (mut operator, mut caller) = (server.client(), server.client());
@@ -106,10 +106,10 @@ fn a_script_or_function_that_does_not_end_is_named_with_the_price_of_a_stop() {
 
 #[test]
 fn a_primary_that_refuses_new_clients_is_critical() {
-    let shard = Shard::start(&Setup::subject(1), 2);
+    let shard = Cluster::one_address(&Setup::subject(1), 2);
     let (mut operator, ports) = (shard.servers[0].client(), [0, 1].map(|node| shard.servers[node].port()));
     operator.call(&["CONFIG", "SET", "maxclients", "32"]).ok();
-    let mut clients: Vec<Client> = (0..32).map(|_| shard.client(0)).collect();
+    let mut clients: Vec<Client> = (0..32).map(|_| shard.plain_client(0)).collect();
     let is_refused = |client: &mut Client| client.try_call(&["PING"]).map_or(true, |reply| reply.is_error());
     assert!(clients.iter_mut().any(is_refused));
     await_status(&ports, 2, "at its plain port");
@@ -129,7 +129,7 @@ fn a_node_that_holds_all_commands_is_critical() {
 #[test]
 fn sync_commit_that_holds_or_refuses_writes_is_critical() {
     let setup = Setup::subject(1).with("appendonly", "yes").with("sync-commit", "yes");
-    let shard = Shard::start(&setup.with("cluster-node-timeout", "600000"), 3);
+    let shard = Cluster::one_address(&setup.with("cluster-node-timeout", "600000"), 3);
     let (mut operator, ports) = (shard.servers[0].client(), [shard.servers[0].port()]);
     nodes::await_in_sync_set(&shard.servers[0], 3);
     operator.call(&["CONFIG", "SET", "min-sync-replicas", "3"]).ok();
@@ -151,7 +151,8 @@ fn sync_commit_that_holds_or_refuses_writes_is_critical() {
 
 #[test]
 fn rules_between_slots_are_found_before_the_plain_port_goes() {
-    let Shard { mut servers, ports: plain } = Shard::start(&Setup::subject(2).with("appendonly", "yes"), 2);
+    let Cluster { mut servers, plain_ports: plain } =
+        Cluster::one_address(&Setup::subject(2).with("appendonly", "yes"), 2);
     let (mut client, ports) = (Client::to_port(plain[0]), [0, 1].map(|node| servers[node].port()));
     for line in ["TS.CREATE load", "TS.CREATE load:avg", "TS.CREATERULE load load:avg AGGREGATION avg 10"] {
         say(&mut client, line).ok();

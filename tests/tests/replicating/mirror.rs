@@ -1,7 +1,7 @@
 //! Runs `ringslot mirror` between real servers. The tests read both sides themselves to judge whether they are equal.
 
 mod access;
-mod cluster;
+mod clusters;
 mod data;
 mod ending;
 mod following;

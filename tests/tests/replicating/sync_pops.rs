@@ -5,8 +5,8 @@ use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 use ringslot_tests::client::Client;
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::nodes::AGREE;
-use ringslot_tests::one_address::Shard;
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::replicas::count;
 use ringslot_tests::reply::Value;
@@ -180,10 +180,10 @@ fn a_primary_that_gives_up_a_reply_takes_its_elements_back() {
 
 #[test]
 fn a_relay_that_crashes_leaves_the_set_and_takes_no_job_along() {
-    let mut shard = Shard::start(&setup(NEVER).with("min-sync-replicas", "1"), 3);
+    let mut shard = Cluster::one_address(&setup(NEVER).with("min-sync-replicas", "1"), 3);
     await_members(&shard.servers[0], 3);
     served(&shard.servers[0], &["RPUSH", "jobs", "a", "b"]);
-    let worker = shard.client(2);
+    let worker = shard.plain_client(2);
     freeze(shard.servers[1].pid());
     let worker = held(&shard.servers[0], worker, "BRPOP jobs 0");
     let _relay = shard.servers.remove(2).crash();

@@ -1,8 +1,8 @@
 //! Tests nodes whose disks hang or are full for long: what they report, and how a primary hands over.
 
 use ringslot_tests::client::Client;
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::nodes::{self, is_primary};
-use ringslot_tests::one_address::Shard;
 use ringslot_tests::replicas::{follow, info, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup, TempDir};
@@ -179,10 +179,10 @@ fn a_node_outlives_a_nodes_conf_that_cannot_be_written() {
 
 #[test]
 fn a_node_that_cannot_relay_is_not_ready_until_it_can() {
-    let shard = Shard::start(&Setup::subject(1), 2);
+    let shard = Cluster::one_address(&Setup::subject(1), 2);
     let set_right = |right| shard.servers[0].client().call(&["ACL", "SETUSER", "default", right]).ok();
     set_right("-relay");
-    assert!(shard.client(1).try_call(&["PING"]).ok().is_none_or(|reply| reply.is_error()));
+    assert!(shard.plain_client(1).try_call(&["PING"]).ok().is_none_or(|reply| reply.is_error()));
     await_health(&shard.servers[1], "cannot_relay", false);
     set_right("+@all");
     await_health(&shard.servers[1], "follows", true);
@@ -207,7 +207,7 @@ fn count_until(port: u16, last: &mut i64, is_over: impl Fn() -> bool) {
 fn hands_over(how: &str, directives: &[(&str, &str)]) {
     let (setup, _library) = setup();
     let setup = directives.iter().fold(setup, |setup, (name, value)| setup.with(name, value));
-    let Shard { mut servers, ports } = Shard::start(&setup, 3);
+    let Cluster { mut servers, plain_ports: ports } = Cluster::one_address(&setup, 3);
     let (sick, mut count) = (servers.remove(0), 0);
     if directives.contains(&("sync-commit", "yes")) {
         nodes::await_in_sync_set(&sick, 3);

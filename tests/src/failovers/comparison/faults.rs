@@ -1,7 +1,7 @@
 //! The kinds of faults. Each is a row of [`KINDS`] and a function. Nodes that the function leaves dead are started after it.
 
 use super::scene::{Scene, note, primary_among, replicate, tell};
-use crate::failovers::cluster::RECOVERY;
+use crate::failovers::hosts::RECOVERY;
 use crate::process::{freeze, kill, terminate, thaw};
 use std::time::Duration;
 
@@ -170,13 +170,13 @@ fn frozen_process(scene: &mut Scene) {
 fn partition(scene: &mut Scene) {
     scene.cut(PRIMARY, &scene.nodes().filter(|&node| node != PRIMARY).collect::<Vec<_>>());
     await_successor(&[REPLICA]);
-    scene.cluster.network.mend();
+    scene.hosts.network.mend();
 }
 
 /// The primary is restarted in order.
 fn sigterm(scene: &mut Scene) {
     scene.signal(PRIMARY, terminate);
-    assert!(scene.cluster.await_end(PRIMARY, RECOVERY), "the node ends after SIGTERM");
+    assert!(scene.hosts.await_end(PRIMARY, RECOVERY), "the node ends after SIGTERM");
     scene.pause(100..3000);
 }
 
@@ -228,7 +228,7 @@ fn one_of_two_lags(scene: &mut Scene) {
 fn cut_off_replica(scene: &mut Scene) {
     scene.cut(PRIMARY, &[REPLICA]);
     scene.pause(1000..5000);
-    restart_after(scene, |scene| scene.cluster.network.mend());
+    restart_after(scene, |scene| scene.hosts.network.mend());
 }
 
 /// The primary restarts while its replica has no replication link, but is well on the bus.
@@ -275,7 +275,7 @@ fn all_crash_after_move(scene: &mut Scene) {
 fn replica_reboots(scene: &mut Scene) {
     restart_without_replica(scene, |scene| {
         scene.signal(REPLICA, terminate);
-        assert!(scene.cluster.await_end(REPLICA, RECOVERY), "the node ends after SIGTERM");
+        assert!(scene.hosts.await_end(REPLICA, RECOVERY), "the node ends after SIGTERM");
     });
 }
 

@@ -2,7 +2,7 @@
 
 use super::faults::{Kind, PRIMARY, Storage};
 use crate::disk::Disk;
-use crate::failovers::cluster::{Cluster, RECOVERY, call, connect, port_of, shows};
+use crate::failovers::hosts::{Hosts, RECOVERY, call, connect, port_of, shows};
 use crate::failovers::network::ip_of;
 use crate::program::Program;
 use crate::random::Random;
@@ -19,7 +19,7 @@ const SAVE_POINTS: &str = "3600 1 300 100 60 10000";
 const LOOK: Duration = Duration::from_millis(200);
 
 pub struct Scene {
-    pub cluster: Cluster,
+    pub hosts: Hosts,
     /// The disk of the first primary, with [`Storage::AofOnSickDisk`]. It is dropped after the nodes.
     pub disk: Disk,
     _library: TempDir,
@@ -74,7 +74,7 @@ impl Scene {
                 setup.with("dir", &disk.path().display().to_string()).env("LD_PRELOAD", &preloaded);
         }
         let scene = Scene {
-            cluster: Cluster::of(setups, false),
+            hosts: Hosts::of(setups, false),
             disk,
             _library: library,
             kind,
@@ -153,30 +153,30 @@ impl Scene {
 
     pub fn kill(&mut self, node: usize) {
         note(&format!("node {node}: SIGKILL"));
-        self.cluster.kill(node);
+        self.hosts.kill(node);
     }
 
     /// Sends a node one of the signals of [`crate::process`].
     pub fn signal<F: Fn(u32)>(&self, node: usize, send: F) {
         note(&format!("node {node}: {}", std::any::type_name::<F>()));
-        send(self.cluster.pid(node));
+        send(self.hosts.pid(node));
     }
 
     pub fn start_all(&mut self) {
         note("the nodes that have ended start again");
-        self.cluster.start_all();
+        self.hosts.start_all();
     }
 
     pub fn start_again(&mut self, node: usize) {
         note(&format!("node {node} starts again"));
-        self.cluster.start_again(node);
+        self.hosts.start_again(node);
     }
 
     /// Lets no packet pass between a node and some others.
     pub fn cut(&mut self, node: usize, others: &[usize]) {
         note(&format!("node {node}: cut off from {others:?}"));
-        self.cluster.network.cut(&[node], others);
-        self.cluster.network.cut(others, &[node]);
+        self.hosts.network.cut(&[node], others);
+        self.hosts.network.cut(others, &[node]);
     }
 
     /// Writes more to the first primary of a shard than its backlog or the buffers of a connection hold.
@@ -198,7 +198,7 @@ impl Scene {
 impl Drop for Scene {
     fn drop(&mut self) {
         for node in self.nodes() {
-            let log = fs::read(self.cluster.dir_of(node).join(LOG)).unwrap_or_default();
+            let log = fs::read(self.hosts.dir_of(node).join(LOG)).unwrap_or_default();
             eprintln!("--- log of node {node}\n{}", String::from_utf8_lossy(&log));
         }
     }

@@ -1,7 +1,7 @@
 //! A client that writes numbers to one shard, and finds out in the end which of them are lost.
 
 use crate::client::Client;
-use crate::failovers::cluster::{RECOVERY, call, connect, node_at};
+use crate::failovers::hosts::{RECOVERY, call, connect, node_at};
 use crate::wait;
 use std::collections::HashSet;
 use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};

@@ -8,7 +8,7 @@ use ringslot_tests::replicas::{follow, wait_in_sync};
 use ringslot_tests::server::{Server, free_port};
 use ringslot_tests::wait;
 
-use super::cluster::Cluster;
+use super::clusters::cluster_of;
 use super::data::{await_equal, finish_equal, shown};
 use super::writer::Writer;
 use super::{by_psync_and_scan, load_library, pair, run, setup};
@@ -63,7 +63,7 @@ fn the_rights_that_the_manual_names_are_enough(flags: &[&str]) {
     let rights = manual.lines().find(|line| line.starts_with("ACL SETUSER mirror")).expect("the rights");
     // Redis 6 knows neither.
     assert!(!rights.contains('%') && !rights.contains("function"));
-    let (cluster, target) = (Cluster::start(&Program::subject(), 1), setup().start());
+    let (cluster, target) = (cluster_of(&Program::subject(), 1), setup().start());
     let (source, file) = (cluster.primaries()[0], target.dir().join("secret.txt"));
     run(source, &format!("{rights} +ft._list +ft.info; SET a 1 EX 3600; FT.CREATE books SCHEMA a TAG"));
     load_library(source, "shop", 1);

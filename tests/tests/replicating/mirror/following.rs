@@ -9,7 +9,7 @@ use ringslot_tests::replicas::{Stream, count, follow, wait_in_sync};
 use ringslot_tests::server::Server;
 use ringslot_tests::{wait, with_reference_and_peers};
 
-use super::cluster::Cluster;
+use super::clusters::{cluster_of, move_atomically, move_by_keys};
 use super::data::{await_equal, finish_equal};
 use super::writer::Writer;
 use super::{by_psync_and_scan, load_library, pair, run, setup, setup_of};
@@ -125,7 +125,7 @@ fn await_key(mirror: &mut Mirror, target: &Server, key: &str) {
 }
 
 fn commands_over_several_slots_reach_a_cluster(flags: &[&str]) {
-    let (source, target) = (setup().start(), Cluster::start(&Program::subject(), 2));
+    let (source, target) = (setup().start(), cluster_of(&Program::subject(), 2));
     let mut mirror = Mirror::between(&source, target.primaries()[0], flags).following();
     for commands in [
         "MSET a 1 b 2 c 3 d 4; DEL c d; MSETNX e 5 f 6; UNLINK e nothing",
@@ -141,12 +141,12 @@ fn commands_over_several_slots_reach_a_cluster(flags: &[&str]) {
 }
 
 fn slots_move_at_a_source_that_is_merged_into_one_node(flags: &[&str]) {
-    let (source, target) = (Cluster::start(&Program::subject(), 2), setup().start());
+    let (source, target) = (cluster_of(&Program::subject(), 2), setup().start());
     let mut writer = Writer::fill(&source.primaries());
     let mut mirror = Mirror::between(source.primaries()[0], &target, flags).following();
     writer.during(|| {
-        source.move_by_keys(0, 1, || mirror.await_state(""));
-        source.move_atomically(1, 0);
+        move_by_keys(&source, 0, 1, || mirror.await_state(""));
+        move_atomically(&source, 1, 0);
     });
     finish_equal(mirror, &source.primaries(), &[&target]);
 }

@@ -6,7 +6,7 @@ use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, follow, wait_in_sync};
 use ringslot_tests::server::Server;
 
-use super::cluster::Cluster;
+use super::clusters::cluster_of;
 use super::data::finish_equal;
 use super::writer::Writer;
 use super::{by_psync_and_scan, load_library, pair, run, setup};
@@ -96,7 +96,7 @@ fn a_database_that_the_target_lacks_stops_the_tool() {
 
 #[test]
 fn a_side_is_not_mirrored_onto_itself() {
-    let (node, cluster) = (setup().start(), Cluster::start(&Program::subject(), 2));
+    let (node, cluster) = (setup().start(), cluster_of(&Program::subject(), 2));
     for sides in [vec![&node, &node], cluster.primaries()] {
         run(sides[0], "SET b 1");
         Mirror::between(sides[0], sides[1], &["--replace"]).fails_with(&["same"]);

@@ -5,7 +5,7 @@ use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{follow, wait_in_sync};
 use ringslot_tests::server::Server;
 
-use super::cluster::Cluster;
+use super::clusters::cluster_of;
 use super::data::{await_equal, finish_equal};
 use super::{pair, run, setup};
 
@@ -30,7 +30,7 @@ fn hosts_with_different_data_are_refused_on_either_side() {
     let ((one, other), empty) = (pair(), setup().start());
     let (replica, former_replica) = (replica_of(&other), replica_of(&one));
     run(&former_replica, "REPLICAOF NO ONE");
-    let clusters = [1, 1].map(|shards| Cluster::start(&Program::subject(), shards));
+    let clusters = [1, 1].map(|shards| cluster_of(&Program::subject(), shards));
     let [first, second] = clusters.each_ref().map(|cluster| cluster.primaries()[0]);
     for hosts in [[&one, &other], [&one, &replica], [&one, &former_replica], [first, second], [first, &one]] {
         for flags in [&[][..], &["--compare"], &["--standby"]] {
@@ -64,7 +64,7 @@ fn a_server_that_is_down_is_not_left_out_unless_it_was_a_replica() {
 
 #[test]
 fn a_seed_that_turns_out_to_be_foreign_prevents_the_switch() {
-    let (cluster, (foreign, target)) = (Cluster::start(&Program::subject(), 1), pair());
+    let (cluster, (foreign, target)) = (cluster_of(&Program::subject(), 1), pair());
     let from = url_of(&[&foreign, cluster.primaries()[0]]);
     let down = foreign.crash();
     let mirror = start(&from, &url(&target), &[]).following();
@@ -76,7 +76,7 @@ fn a_seed_that_turns_out_to_be_foreign_prevents_the_switch() {
 
 #[test]
 fn a_cluster_with_uncovered_slots_is_not_equal_to_anything() {
-    let (cluster, target) = (Cluster::start(&Program::subject(), 1), setup().start());
+    let (cluster, target) = (cluster_of(&Program::subject(), 1), setup().start());
     let source = cluster.primaries()[0];
     run(source, "CONFIG SET cluster-require-full-coverage no; CLUSTER DELSLOTS 7");
     Mirror::between(source, &target, &["--compare"]).fails_with(&["no node serves the slots 7"]);

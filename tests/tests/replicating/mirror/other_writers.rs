@@ -4,7 +4,7 @@ use ringslot_tests::mirror::{MARKER, Mirror};
 use ringslot_tests::process::{freeze, hang_up, interrupt, kill, terminate, thaw};
 use ringslot_tests::program::Program;
 
-use super::cluster::Cluster;
+use super::clusters::cluster_of;
 use super::data::{await_equal, finish_equal};
 use super::{by_psync_and_scan, pair, run, setup};
 
@@ -56,7 +56,7 @@ fn a_restart_of_the_target_does_not_hide_the_switch() {
 
 #[test]
 fn a_write_to_any_shard_counts_and_a_read_does_not() {
-    let (source, cluster) = (setup().start(), Cluster::start(&Program::subject(), 2));
+    let (source, cluster) = (setup().start(), cluster_of(&Program::subject(), 2));
     let shards = cluster.primaries();
     let start = || Mirror::between(&source, shards[0], &[]);
     run(&source, "DEBUG POPULATE 20");

@@ -1,8 +1,8 @@
 //! A standby goes on following through each planned step of its source.
 
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::mirror::{DEADLINE, Mirror, url};
-use ringslot_tests::nodes::{await_cluster, await_in_sync_set, is_primary};
-use ringslot_tests::one_address::Shard;
+use ringslot_tests::nodes::{await_cluster, await_in_sync_set, is_primary, promote};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{follow, wait_in_sync};
 use ringslot_tests::server::{Server, Stopped};
@@ -54,7 +54,7 @@ fn outlast(mut nodes: Vec<Server>, settle: fn(&[Server]), steps: &[Step<'_>]) {
 
 #[test]
 fn in_a_cluster_with_one_address() {
-    let Shard { servers, .. } = Shard::start(&setup().cores(2).with("appendonly", "yes"), 3);
+    let Cluster { servers, .. } = Cluster::one_address(&setup().cores(2).with("appendonly", "yes"), 3);
     let set_all = |nodes: &[Server], value: &str| {
         nodes
             .iter()
@@ -63,7 +63,7 @@ fn in_a_cluster_with_one_address() {
     let hand_over = |nodes: &mut Vec<Server>| {
         // The notes for a successor have the scripts.
         at_primary(nodes, "SCRIPT LOAD return");
-        crate::clusters::mixed_failovers::promote(&nodes[(primary(nodes) + 1) % nodes.len()]);
+        promote(&nodes[(primary(nodes) + 1) % nodes.len()], &[]);
     };
     let steps: [Step; 8] = [
         ("CLUSTER FAILOVER", &hand_over),

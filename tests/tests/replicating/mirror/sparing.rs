@@ -1,13 +1,13 @@
 //! A DUMP stalls the source, so a large key that changes all the time must not be dumped all the time.
 
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::mirror::Mirror;
-use ringslot_tests::one_address::Shard;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{Stream, info};
 use ringslot_tests::server::Server;
 
-use super::cluster::Cluster;
+use super::clusters::cluster_of;
 use super::data::{await_equal, finish_equal};
 use super::{run, setup};
 
@@ -29,7 +29,7 @@ fn source_with_jobs() -> Server {
 
 #[test]
 fn jobs_move_between_the_shards_of_a_target_without_a_dump() {
-    let (source, target) = (source_with_jobs(), Cluster::start(&Program::subject(), 2));
+    let (source, target) = (source_with_jobs(), cluster_of(&Program::subject(), 2));
     let mut mirror = Mirror::between(&source, target.primaries()[0], &[]).following();
     for _ in 0..30 {
         run(&source, JOBS);
@@ -40,7 +40,7 @@ fn jobs_move_between_the_shards_of_a_target_without_a_dump() {
 
 #[test]
 fn a_target_with_one_address_gets_commands_over_several_slots_whole() {
-    let (source, shard) = (source_with_jobs(), Shard::start(&setup().cores(2), 1));
+    let (source, shard) = (source_with_jobs(), Cluster::one_address(&setup().cores(2), 1));
     let target = &shard.servers[0];
     let mut stream = Stream::attach(target.port());
     let mut mirror = Mirror::between(&source, target, &[]).following();

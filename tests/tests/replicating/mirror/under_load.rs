@@ -3,12 +3,13 @@
 //! A restart of the tool copies everything again, which would mend what an earlier event has spoiled. So the kills come first, and
 //! with PSYNC both sides are compared after each step. Without PSYNC, only the end promises equal data.
 
+use ringslot_tests::cluster::Cluster;
 use ringslot_tests::mirror::{Mirror, url};
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::info;
 use ringslot_tests::with_peers;
 
-use super::cluster::Cluster;
+use super::clusters::{cluster_with_replica, crash_primary, hand_over, move_atomically, move_by_keys};
 use super::data::{await_equal, finish_equal};
 use super::load_library;
 use super::writer::Writer;
@@ -27,8 +28,8 @@ fn there_and_back_without_psync(redis: &Program) {
 }
 
 fn there_and_back(redis: &Program, has_psync: bool) {
-    let mut theirs = Cluster::start(redis, 3).with_replica();
-    let mut ours = Cluster::start(&Program::subject(), 4).with_replica();
+    let mut theirs = cluster_with_replica(redis, 3);
+    let mut ours = cluster_with_replica(&Program::subject(), 4);
     switch(&mut theirs, &mut ours, has_psync, &[]);
     switch(&mut ours, &mut theirs, has_psync, &["--replace"]);
 }
@@ -48,27 +49,26 @@ fn switch(source: &mut Cluster, target: &mut Cluster, has_psync: bool, first_fla
         drop(start(first_flags).following());
         kill_at_first_key(start(&[]), target);
         let mirror = start(&[]);
-        source.move_by_keys(1, 2, || {
+        move_by_keys(source, 1, 2, || {
             drop(mirror);
             kill_at_first_key(start(&[]), target);
         });
         let mirror = start(&[]).following();
-        target
-            .move_by_keys(1, 2, || {
-                drop(mirror);
-                let mut mirror = start(&[]);
-                mirror.await_state("waiting");
-                mirror
-            })
-            .following()
+        move_by_keys(target, 1, 2, || {
+            drop(mirror);
+            let mut mirror = start(&[]);
+            mirror.await_state("waiting");
+            mirror
+        })
+        .following()
     });
     let steps: [(&str, Step); 6] = [
         ("a new function", &|source, _| load(source, 2)),
         ("slot moves at the source", &|source, _| move_slots(source)),
         ("slot moves at the target", &|_, target| move_slots(target)),
-        ("planned failovers", &|source, target| [source, target].into_iter().for_each(Cluster::hand_over)),
-        ("a crash at the source", &|source, _| source.crash_primary()),
-        ("a crash at the target", &|_, target| target.crash_primary()),
+        ("planned failovers", &|source, target| [source, target].into_iter().for_each(hand_over)),
+        ("a crash at the source", &|source, _| crash_primary(source)),
+        ("a crash at the target", &|_, target| crash_primary(target)),
     ];
     for (name, step) in steps {
         if has_psync {
@@ -84,8 +84,8 @@ fn switch(source: &mut Cluster, target: &mut Cluster, has_psync: bool, first_fla
 }
 
 fn move_slots(side: &Cluster) {
-    side.move_by_keys(2, 0, || ());
-    side.move_atomically(0, 1);
+    move_by_keys(side, 2, 0, || ());
+    move_atomically(side, 0, 1);
 }
 
 /// Kills the tool as soon as its copy has reached the target.

@@ -1,4 +1,7 @@
-//! A cluster in which every node is on a host of its own.
+//! The nodes of a cluster, each on a host of its own.
+//!
+//! Unlike those of a [`crate::cluster::Cluster`], these nodes are often down or cut off. So any thread reaches them by their
+//! numbers, and a missing reply is an error and not a panic.
 
 use super::network::{Network, ip_of};
 use crate::client::Client;
@@ -73,7 +76,7 @@ pub struct Shard {
     pub slots: Vec<(i64, i64)>,
 }
 
-pub struct Cluster {
+pub struct Hosts {
     pub network: Network,
     setups: Vec<Setup>,
     is_sync: bool,
@@ -83,8 +86,8 @@ pub struct Cluster {
     dir: Option<TempDir>,
 }
 
-impl Cluster {
-    fn start(setup: Setup, nodes: usize, is_sync: bool) -> Cluster {
+impl Hosts {
+    fn start(setup: Setup, nodes: usize, is_sync: bool) -> Hosts {
         let setup = setup
             .cluster()
             .with("protected-mode", "no")
@@ -92,33 +95,32 @@ impl Cluster {
             .with("cluster-allow-replica-migration", "no")
             .with("repl-diskless-sync-delay", "0");
         let setup = if is_sync { setup.with("sync-commit", "yes") } else { setup };
-        Cluster::of(vec![setup; nodes], is_sync)
+        Hosts::of(vec![setup; nodes], is_sync)
     }
 
     /// Starts a node with each of these settings.
-    pub fn of(setups: Vec<Setup>, is_sync: bool) -> Cluster {
+    pub fn of(setups: Vec<Setup>, is_sync: bool) -> Hosts {
         let nodes = setups.len();
         let (network, dir) = (Network::new(nodes), Some(TempDir::new("failovers")));
-        let mut cluster =
-            Cluster { network, setups, is_sync, servers: (0..nodes).map(|_| None).collect(), dir };
-        cluster.start_all();
-        cluster
+        let mut hosts = Hosts { network, setups, is_sync, servers: (0..nodes).map(|_| None).collect(), dir };
+        hosts.start_all();
+        hosts
     }
 
     /// Starts three nodes with sync commit and plain ports, which form one shard by themselves.
-    pub fn of_one_shard() -> Cluster {
+    pub fn of_one_shard() -> Hosts {
         let setup = Setup::subject(2)
             .with("plain-port", &PLAIN_PORT.to_string())
             .with("cluster-join", &format!("{}:{FIRST_PORT}", ip_of(0)))
             .with("cluster-shards", "1")
             .with("cluster-replicas", "2")
             .with("cluster-node-timeout", NODE_TIMEOUT_MS);
-        Cluster::start(setup, 3, true)
+        Hosts::start(setup, 3, true)
     }
 
     /// Starts six nodes, and joins them with redis-cli.
-    pub fn create(is_sync: bool) -> Cluster {
-        let mut cluster = Cluster::start(Setup::subject(2), NODES, is_sync);
+    pub fn create(is_sync: bool) -> Hosts {
+        let mut hosts = Hosts::start(Setup::subject(2), NODES, is_sync);
         let addresses: Vec<String> =
             (0..NODES).map(|node| format!("{}:{}", ip_of(node), port_of(node))).collect();
         (0..NODES)
@@ -133,10 +135,10 @@ impl Cluster {
             let shorten = || call(node, &["CONFIG", "SET", "cluster-node-timeout", NODE_TIMEOUT_MS]);
             wait::until_ok("a node takes the timeout", RECOVERY, shorten);
         }
-        for setup in &mut cluster.setups {
+        for setup in &mut hosts.setups {
             *setup = setup.clone().with("cluster-node-timeout", NODE_TIMEOUT_MS);
         }
-        cluster
+        hosts
     }
 
     pub(super) fn dir_of(&self, node: usize) -> PathBuf {
@@ -229,7 +231,7 @@ fn shards_of(node: usize) -> Result<Vec<Shard>, String> {
     }
 }
 
-impl Drop for Cluster {
+impl Drop for Hosts {
     fn drop(&mut self) {
         self.servers.clear();
         if let Some(dir) = self.dir.take_if(|_| std::thread::panicking()) {
