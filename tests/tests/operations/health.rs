@@ -3,7 +3,6 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use ringslot_tests::certificates::Authority;
@@ -136,16 +135,6 @@ fn a_busy_node_is_alive_and_not_ready() {
     await_state(server.port(), PRIMARY);
 }
 
-/// A node that never answers PING, and is killed when this value is dropped.
-struct Loading(Child);
-
-impl Drop for Loading {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[test]
 fn a_loading_node_is_alive_and_not_ready() {
     let (dir, port, admin_port) = (TempDir::new("health"), free_port(), free_port());
@@ -153,8 +142,7 @@ fn a_loading_node_is_alive_and_not_ready() {
     fs::write(dir.path().join("appendonly.aof"), encode(&["EVAL", "while true do end", "0"]))
         .expect("our own");
     let setup = Setup::subject(2).with("appendonly", "yes").with("admin-port", &admin_port.to_string());
-    let mut command = setup.command(port, dir.path());
-    let _node = Loading(command.stdout(Stdio::null()).spawn().expect("the node starts"));
+    let _node = setup.spawn_in(port, dir.path());
     await_state(port, LOADING);
     assert_state_by_http(admin_port, LOADING);
 }
