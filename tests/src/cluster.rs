@@ -4,10 +4,9 @@
 
 use crate::client::Client;
 use crate::nodes::{self, AGREE, is_primary};
+use crate::router::SLOTS;
 use crate::server::{Server, Setup, Stopped, free_port};
 use crate::wait;
-
-const SLOTS: usize = 16384;
 
 /// The nodes of a cluster. The primaries of the start come first.
 #[derive(Debug)]

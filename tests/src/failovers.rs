@@ -13,23 +13,22 @@
 //!    not counted.
 
 pub mod balanced;
-mod clerk;
 pub mod comparison;
 pub mod firewall;
 mod hosts;
+mod load;
 mod network;
 pub mod queue;
 
+use crate::history::Access;
 use crate::random::Random;
+use crate::router::{Router, slot_of};
 use crate::{process, wait};
-use clerk::{Account, Clerk, Closer, TAGS};
 use history_check::Verdict;
-use hosts::{BOTH_IN_SYNC, Hosts, NODES, Shard, call, shows, state_of_move};
-use std::sync::atomic::Ordering::Relaxed;
+use hosts::{BOTH_IN_SYNC, Hosts, NODES, Shard, call, connect_at, port_of, shows, state_of_move};
+use load::{Load, TAGS};
 use std::time::Duration;
 
-/// The number of random clients. Every third one only reads.
-const CLIENTS: u64 = 6;
 /// How long a round waits for its failover.
 const FAILOVER: Duration = Duration::from_secs(20);
 /// How long the client that aims waits for a reply.
@@ -55,24 +54,12 @@ const FAULTS: [Fault; 5] =
 /// Runs a cluster until it has had so many failovers, and gives `check` the verdict while the logs of the nodes are still there.
 /// Prints each round. Panics if the cluster does not recover.
 pub fn run(is_sync: bool, failovers: usize, seed: u64, check: impl FnOnce(&Verdict)) {
-    let (hosts, account) = (Hosts::create(is_sync), Account::new());
+    let (hosts, load) = (Hosts::create(is_sync), &Load::new(NODES, connect_at));
     hosts.await_whole();
-    let slot_of = |tag| call(0, &["CLUSTER", "KEYSLOT", &account.key(tag)]).map(|slot| slot.integer());
-    let slots = (0..TAGS).map(|tag| wait::until_ok("a slot", FAILOVER, || slot_of(tag))).collect();
-    let mut run = Run {
-        hosts,
-        is_sync,
-        account: &account,
-        clerk: Clerk::new(&account),
-        random: Random::new(seed),
-        slots,
-    };
-    std::thread::scope(|scope| {
-        let _closer = Closer(&account);
-        for number in 0..CLIENTS {
-            let (clerk, random) = (Clerk::new(&account), Random::new(run.random.next_u64()));
-            scope.spawn(move || clerk.work(random, number % 3 != 0));
-        }
+    let slots = (0..TAGS).map(|tag| slot_of(load.key(tag).as_bytes()) as i64).collect();
+    let mut run =
+        Run { hosts, is_sync, load, router: load.router(PATIENCE), random: Random::new(seed), slots };
+    load.during(run.random.next_u64(), || {
         let (mut done, mut missed) = (0, 0);
         while done < failovers {
             match run.round(done) {
@@ -84,15 +71,15 @@ pub fn run(is_sync: bool, failovers: usize, seed: u64, check: impl FnOnce(&Verdi
         run.hosts.await_whole();
     });
     print!("seed {seed}, {failovers} failovers: ");
-    check(&account.judge(NODES));
+    check(&load.judge());
 }
 
 struct Run<'a> {
     hosts: Hosts,
     is_sync: bool,
-    account: &'a Account,
+    load: &'a Load,
     /// The client that aims.
-    clerk: Clerk<'a>,
+    router: Router<'static>,
     random: Random,
     /// The slot of each hash tag.
     slots: Vec<i64>,
@@ -103,35 +90,36 @@ impl Run<'_> {
     /// in each shard, with a move and without.
     fn round(&mut self, number: usize) -> bool {
         let shards = self.hosts.await_whole();
-        self.account.round.fetch_add(1, Relaxed);
+        self.load.next_round();
         let (fault, shard) = (FAULTS[number % FAULTS.len()], &shards[number % shards.len()]);
         let other = &shards[(number + 1 + self.random.below(2)) % shards.len()];
         let tags = self.tags_of(shard);
         if fault == Fault::EmptyRestart && self.is_sync && !self.keep_replica(shard, tags[0]) {
             return false;
         }
-        tags.iter().for_each(|&tag| _ = self.clerk.append(shard.primary, tag, PATIENCE));
+        tags.iter().for_each(|&tag| _ = self.load.append(&mut self.router, shard.primary, tag));
         let state = if number % 2 == 1 { self.begin_move(shard, other) } else { None };
-        let began_us = self.account.now_us();
+        let began_us = self.load.history.now_us();
         self.make(fault, shard.primary, other.replica);
         if matches!(fault, Fault::Partition | Fault::OneWayCut) {
-            self.clerk.append(shard.primary, tags[0], PATIENCE);
+            self.load.append(&mut self.router, shard.primary, tags[0]);
         }
 
         let has_failed_over = wait::until(FAILOVER, || {
             std::thread::sleep(Duration::from_millis(20));
-            tags.iter().copied().find(|&tag| self.clerk.append(shard.replica, tag, PATIENCE))
+            tags.iter().copied().find(|&tag| self.load.append(&mut self.router, shard.replica, tag))
         });
-        let (at, took) = (began_us as f64 / 1e6, (self.account.now_us() - began_us) as f64 / 1e6);
+        let (at, took) = (began_us as f64 / 1e6, (self.load.history.now_us() - began_us) as f64 / 1e6);
         let during = state.map(|state| format!(", during a move ({state})")).unwrap_or_default();
         let outcome = if has_failed_over.is_some() { "a failover" } else { "no failover" };
         println!("{at:8.3} {fault:?} of node {}{during}: {outcome} after {took:.1} s", shard.primary);
 
-        let reads = self.clerk.send(shard.primary, &[(has_failed_over.unwrap_or(tags[0]), false)]);
-        if fault == Fault::Pause {
-            process::thaw(self.hosts.pid(shard.primary));
-        }
-        self.clerk.receive(reads, PATIENCE);
+        let read = (self.load.key(has_failed_over.unwrap_or(tags[0])), Access::Read);
+        self.load.history.send(&mut self.router, port_of(shard.primary), &[read], || {
+            if fault == Fault::Pause {
+                process::thaw(self.hosts.pid(shard.primary));
+            }
+        });
         self.hosts.network.mend();
         self.hosts.start_all();
         has_failed_over.is_some()
@@ -144,9 +132,9 @@ impl Run<'_> {
     }
 
     /// Keeps a primary from dropping its replica until its next start. Returns whether the replica is still in the set.
-    fn keep_replica(&mut self, shard: &Shard, tag: usize) -> bool {
+    fn keep_replica(&self, shard: &Shard, tag: usize) -> bool {
         call(shard.primary, &["CONFIG", "SET", "min-sync-replicas", "1"]).is_ok()
-            && self.clerk.append(shard.primary, tag, FAILOVER)
+            && self.load.append(&mut self.load.router(FAILOVER), shard.primary, tag)
             && shows(shard.primary, BOTH_IN_SYNC).is_ok()
     }
 

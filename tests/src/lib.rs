@@ -15,6 +15,9 @@
 //!            script (case files)   generator (seeded), shrink (makes a failure small)
 //! ```
 //!
+//! A test of a cluster has three more parts. A [`cluster::Cluster`] joins servers, a [`router::Router`] sends each command to
+//! the node that serves its key, and a [`history::History`] tells whether an acknowledged write is lost or doubled.
+//!
 //! Rules for all suites:
 //! 1. If a program is missing, the test fails and says how to install it. No test is skipped in silence: one that
 //!    `make test` cannot run is ignored, with a reason that names the command which runs it ([`needs`]).
@@ -36,6 +39,7 @@ pub mod duel;
 pub mod exceptions;
 pub mod failovers;
 pub mod generator;
+pub mod history;
 pub mod http;
 pub mod launcher;
 pub mod memory;
@@ -54,6 +58,7 @@ pub mod proxy;
 pub mod random;
 pub mod replicas;
 pub mod reply;
+pub mod router;
 pub mod s3;
 pub mod script;
 pub mod scripts;
@@ -64,4 +69,3 @@ pub mod together;
 pub mod tools;
 pub mod values;
 pub mod wait;
-pub mod writes;

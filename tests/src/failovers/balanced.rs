@@ -1,9 +1,9 @@
 //! Kills and cuts off the nodes of one shard with sync commit. The clients know only HAProxy, which has deploy/haproxy.cfg.
 
-use super::clerk::{Account, Clerk, Closer};
+use super::PATIENCE;
 use super::hosts::{Hosts, PLAIN_PORT, RECOVERY, shows};
+use super::load::Load;
 use super::network::ip_of;
-use super::{CLIENTS, PATIENCE};
 use crate::client::Client;
 use crate::random::Random;
 use crate::server::TempDir;
@@ -11,7 +11,6 @@ use crate::wait;
 use history_check::Verdict;
 use std::net::Ipv4Addr;
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const NODES: usize = 3;
@@ -48,7 +47,7 @@ impl Balancer {
             .push(command.spawn().expect("HAProxy is missing: run `make test-all`, which installs it"));
     }
 
-    fn connect(_: usize) -> Result<Client, String> {
+    fn connect(_: u16) -> Result<Client, String> {
         Client::connect_to((Ipv4Addr::LOCALHOST, 6379).into(), PATIENCE).map_err(|error| error.to_string())
     }
 }
@@ -88,23 +87,17 @@ fn await_whole() -> usize {
 pub fn run(faults: usize, seed: u64, check: impl FnOnce(&Verdict)) {
     let (mut hosts, _balancer) =
         (Hosts::of_one_shard(), Balancer::start(|node| format!("{}:{PLAIN_PORT}", ip_of(node))));
-    let (mut account, mut random) = (Account::new(), Random::new(seed));
-    account.connect = Balancer::connect;
+    let (load, mut random) = (Load::new(NODES, Balancer::connect), Random::new(seed));
     await_whole();
-    std::thread::scope(|scope| {
-        let _closer = Closer(&account);
-        for number in 0..CLIENTS {
-            let (clerk, random) = (Clerk::new(&account), Random::new(random.next_u64()));
-            scope.spawn(move || clerk.work(random, number % 3 != 0));
-        }
+    load.during(random.next_u64(), || {
         let serves =
-            || Clerk::new(&account).append(0, 0, PATIENCE).then_some(()).ok_or("no write".to_owned());
+            || load.append(&mut load.router(PATIENCE), 0, 0).then_some(()).ok_or("no write".to_owned());
         for number in 0..faults {
             wait::until_ok("the balancer serves", RECOVERY, serves);
-            account.round.fetch_add(1, Relaxed);
+            load.next_round();
             std::thread::sleep(Duration::from_millis(200 + random.below(400) as u64));
             let victim = (await_whole() + usize::from(number % 5 == 4)) % NODES;
-            let (others, began_us) = ([1, 2].map(|step| (victim + step) % NODES), account.now_us());
+            let (others, began_us) = ([1, 2].map(|step| (victim + step) % NODES), load.history.now_us());
             let is_kill = number % 2 == 0;
             if is_kill {
                 hosts.kill(victim);
@@ -114,7 +107,7 @@ pub fn run(faults: usize, seed: u64, check: impl FnOnce(&Verdict)) {
             }
             wait::until_ok("the others go on", RECOVERY, || leader(&others).and_then(|_| serves()));
             let (fault, took_ms) =
-                (if is_kill { "kill" } else { "partition" }, (account.now_us() - began_us) / 1000);
+                (if is_kill { "kill" } else { "partition" }, (load.history.now_us() - began_us) / 1000);
             println!("{fault} of node {victim}: writes go on after {took_ms} ms");
             hosts.network.mend();
             hosts.start_all();
@@ -122,5 +115,5 @@ pub fn run(faults: usize, seed: u64, check: impl FnOnce(&Verdict)) {
         await_whole();
     });
     print!("seed {seed}, {faults} faults: ");
-    check(&account.judge(NODES));
+    check(&load.judge());
 }

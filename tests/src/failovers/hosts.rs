@@ -36,9 +36,9 @@ pub fn connect(node: usize) -> Result<Client, String> {
     client.map_err(|error| format!("node {node}: {error}"))
 }
 
-/// Returns the node to which a MOVED leads.
-pub fn node_at(error: &str) -> Option<usize> {
-    crate::nodes::moved_to(&Value::Error(error.to_owned())).map(node_of)
+/// Opens a connection to the node with this port.
+pub fn connect_at(port: u16) -> Result<Client, String> {
+    connect(node_of(port))
 }
 
 fn node_of(port: u16) -> usize {

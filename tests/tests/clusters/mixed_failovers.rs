@@ -7,12 +7,12 @@ use std::fs;
 use std::time::Duration;
 
 use ringslot_tests::cluster::Cluster;
+use ringslot_tests::history::History;
 use ringslot_tests::nodes::{await_in_sync_set, is_primary, promote};
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::program::{Kind, Program};
 use ringslot_tests::replicas::wait_in_sync;
 use ringslot_tests::server::{Server, Setup, Stopped};
-use ringslot_tests::writes::Writes;
 use ringslot_tests::{wait, with_peers};
 
 const NODE_TIMEOUT_MS: &str = "2000";
@@ -78,7 +78,7 @@ fn await_takeover(replica: &Server) {
 /// A cluster, and the writes that it has to keep.
 struct Run {
     cluster: Cluster,
-    writes: Writes,
+    history: History,
     keeping: Keeping,
 }
 
@@ -91,7 +91,7 @@ impl Run {
             if keeping == Keeping::SyncCommit { setup.with("sync-commit", "yes") } else { setup }
         });
         let cluster = Cluster::create([voter, other_voter, primary]).with_replicas(&replica, &[PRIMARY]);
-        let run = Run { writes: Writes::to(&cluster.servers), cluster, keeping };
+        let run = Run { history: History::of(&cluster.servers), cluster, keeping };
         run.check_after("the start");
         // A handshake has one node timeout, and a busy machine can miss a short one.
         for node in &run.cluster.servers {
@@ -101,8 +101,8 @@ impl Run {
     }
 
     /// Waits until the replica has some new writes.
-    fn write(&mut self) {
-        self.writes.go_on_during(|| {});
+    fn write(&self) {
+        self.history.write_during(|| {});
         wait_in_sync(
             &mut self.cluster.servers[PRIMARY].client(),
             &mut self.cluster.servers[REPLICA].client(),
@@ -110,7 +110,7 @@ impl Run {
     }
 
     /// Freezes the primary until its replica has taken over.
-    fn freeze(&mut self) {
+    fn freeze(&self) {
         self.write();
         freeze(self.cluster.servers[PRIMARY].pid());
         await_takeover(&self.cluster.servers[REPLICA]);
@@ -130,8 +130,8 @@ impl Run {
     }
 
     /// Gives the first primary its role back while clients write.
-    fn switch_back(&mut self) {
-        self.writes.go_on_during(|| promote(&self.cluster.servers[PRIMARY], &[]));
+    fn switch_back(&self) {
+        self.history.write_during(|| promote(&self.cluster.servers[PRIMARY], &[]));
         self.check_after("a manual failover");
     }
 
@@ -141,6 +141,6 @@ impl Run {
         if self.keeping == Keeping::SyncCommit {
             self.cluster.servers[PRIMARY..].iter().for_each(|node| await_in_sync_set(node, 2));
         }
-        self.writes.assert_none_is_lost();
+        self.history.assert_holds();
     }
 }

@@ -7,6 +7,7 @@ mod cluster_databases;
 mod cluster_scan;
 mod failover;
 mod forming;
+mod kit;
 mod local_cluster;
 mod mixed_failovers;
 mod one_address;

@@ -4,23 +4,24 @@
 //! may be lost, and each replica has to equal its primary, also while the two have different versions. `RINGSLOT_OLD_BINARY` is
 //! the program of the last release.
 
-use std::collections::HashMap;
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::Duration;
 
-use ringslot_tests::client::{Address, Client};
+use ringslot_tests::client::Client;
 use ringslot_tests::cluster::Cluster;
 use ringslot_tests::generator::{Family, Generator, Group, Step};
+use ringslot_tests::history::History;
 use ringslot_tests::mirror::Mirror;
-use ringslot_tests::nodes::{await_in_sync_set, is_primary, moved_to, promote};
+use ringslot_tests::nodes::{await_in_sync_set, is_primary, promote};
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
 use ringslot_tests::replicas::{differences, info, is_forgotten};
 use ringslot_tests::reply::Value;
+use ringslot_tests::router::{Request, Router};
 use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::values::args;
 use ringslot_tests::wait;
-use ringslot_tests::writes::Writes;
 
 use super::mixed_failovers::{Keeping, fail_over_both_ways};
 use crate::access::acl::say;
@@ -131,24 +132,21 @@ fn await_setting(nodes: &[Server], value: i64) {
     }
 }
 
-/// Sends a line to a node, and follows a redirect.
-fn routed(node: &Server, line: &str) -> Value {
-    let args: Vec<&str> = line.split(' ').collect();
-    let reply = node.client().call(&args);
-    moved_to(&reply).map_or(reply, |port| Client::to_port(port).call(&args))
+/// Sends a line to a node, and follows redirections. Fails if the reply is an error.
+fn routed(node: &Server, line: &str) -> Result<Value, String> {
+    Router::to(&[node.port()]).call(Request::of(args(line))).success()
 }
 
 fn store(primary: &Server) {
     for (line, ..) in STORED {
-        let reply = routed(primary, line);
-        assert!(!reply.is_error(), "{line}: {reply:?}");
+        routed(primary, line).unwrap_or_else(|error| panic!("{line}: {error}"));
     }
 }
 
 /// An index is built in the background after a start, so this waits for the answers.
 fn assert_is_stored(primary: &Server) {
     for (_, question, expected) in STORED {
-        wait::until_ok(question, PATIENCE, || match routed(primary, question) {
+        wait::until_ok(question, PATIENCE, || match routed(primary, question)? {
             Value::Integer(found) if found == expected => Ok(()),
             Value::Array(items) if items.first() == Some(&Value::Integer(expected)) => Ok(()),
             other => Err(format!("{other:?}")),
@@ -174,7 +172,7 @@ fn upgrade_and_go_back(directives: &[(&str, &str)]) {
     let setup = Setup::of(&old).cores(2).with("repl-diskless-sync-delay", "0");
     let setup = directives.iter().fold(setup, |setup, (name, value)| setup.with(name, value));
     let mut upgrade = Upgrade::start(&setup, directives.contains(&("sync-commit", "yes")));
-    let mut writes = Writes::to(&upgrade.cluster.servers);
+    let history = History::of(&upgrade.cluster.servers);
     for program in [Program::subject(), old] {
         let steps: [&dyn Fn(&mut Upgrade); 3] = [
             &|upgrade| upgrade.restart_replicas(&program),
@@ -182,14 +180,14 @@ fn upgrade_and_go_back(directives: &[(&str, &str)]) {
             &|upgrade| upgrade.restart_replicas(&program),
         ];
         for step in steps {
-            let seed = writes.count() as u64;
-            writes.go_on_during(|| upgrade.under_random_commands(seed, step));
-            writes.assert_none_is_lost();
+            let seed = history.acknowledged() as u64;
+            history.write_during(|| upgrade.under_random_commands(seed, step));
+            history.assert_holds();
             upgrade.assert_copies_are_equal();
             upgrade.cluster.primaries().into_iter().for_each(assert_is_stored);
         }
         assert!(upgrade.cluster.servers.iter().all(|node| node.program().path == program.path));
-        println!("all nodes run {program}, and have all {} writes", writes.count());
+        println!("all nodes run {program}, and have all {} writes", history.acknowledged());
     }
 }
 
@@ -276,8 +274,8 @@ fn send_random_commands(seed: u64, ports: &[u16], end: &Receiver<()>) -> usize {
     let newer = [Family::Valkey, Family::Redis].into_iter().flat_map(Family::groups);
     let groups: Vec<Group> =
         [Generic, Bits, List, Hash, Set, SortedSet, Stream, Geo, Sort].into_iter().chain(newer).collect();
-    let (mut generator, mut clients, mut succeeded) =
-        (Generator::new(seed, true, &groups), HashMap::new(), 0);
+    let (mut generator, mut router, mut succeeded) =
+        (Generator::new(seed, true, &groups), Router::to(ports), 0);
     let mut random = Random::new(seed);
     loop {
         let usual = generator.sequence(200).into_iter().flatten().filter_map(|step| match step {
@@ -295,16 +293,8 @@ fn send_random_commands(seed: u64, ports: &[u16], end: &Receiver<()>) -> usize {
             {
                 continue;
             }
-            let mut ask = |port: u16| {
-                let mut client =
-                    clients.remove(&port).or_else(|| Client::connect(&Address::Port(port)).ok())?;
-                let reply = client.try_call(&args).ok()?;
-                clients.insert(port, client);
-                Some(reply)
-            };
-            let reply =
-                ask(ports[number % ports.len()]).and_then(|reply| moved_to(&reply).map_or(Some(reply), ask));
-            succeeded += usize::from(reply.is_some_and(|reply| !reply.is_error()));
+            let answer = router.call_at(ports[number % ports.len()], Request::of(args));
+            succeeded += usize::from(answer.success().is_ok());
         }
         if end.try_recv() == Err(TryRecvError::Disconnected) {
             return succeeded;

@@ -7,11 +7,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use ringslot_tests::cluster::Cluster;
+use ringslot_tests::history::History;
 use ringslot_tests::nodes::await_cluster;
 use ringslot_tests::process;
 use ringslot_tests::random::Random;
 use ringslot_tests::server::{Server, Setup, Stopped};
-use ringslot_tests::writes::Writes;
 
 const KILL_AFTER: Duration = Duration::from_secs(10);
 /// The milliseconds between two signals, unless the node before ends sooner. The last one lets nodes stop one by one.
@@ -41,14 +41,14 @@ fn stop_and_start(appendonly: &str, salt: u64) {
     let setup = Setup::subject(1).with("repl-diskless-sync-delay", "0").with("appendonly", appendonly);
     let setup = setup.with("cluster-replica-validity-factor", "0").with("save", "3600 1");
     let mut nodes = Cluster::create(vec![setup.clone(); 3]).with_replicas(&setup, &[0, 1, 2]).servers;
-    let mut writes = Writes::to(&nodes);
+    let history = History::of(&nodes);
 
     for round in 0..number("RINGSLOT_STOPS", 1) {
         for node in &nodes {
             let delay = *random.pick(&DELAYS);
             node.client().call(&["CONFIG", "SET", "rdb-key-save-delay", delay]).ok();
         }
-        let (stopped, story) = writes.go_on_during(|| stop(std::mem::take(&mut nodes), &mut random));
+        let (stopped, story) = history.write_during(|| stop(std::mem::take(&mut nodes), &mut random));
         nodes = std::thread::scope(|threads| {
             let starts: Vec<_> =
                 stopped.into_iter().map(|node| threads.spawn(|| node.start_again())).collect();
@@ -57,9 +57,9 @@ fn stop_and_start(appendonly: &str, salt: u64) {
         await_cluster(&nodes);
         println!(
             "appendonly {appendonly}, seed {seed}, stop {round}: {story}{} writes so far",
-            writes.count()
+            history.acknowledged()
         );
-        writes.assert_none_is_lost();
+        history.assert_holds();
     }
 }
 

@@ -11,6 +11,7 @@ use ringslot_tests::client::Client;
 use ringslot_tests::program::Program;
 use ringslot_tests::replicas::{count, info};
 use ringslot_tests::reply::Value;
+use ringslot_tests::router::slot_of;
 use ringslot_tests::server::{Server, Setup};
 use ringslot_tests::together;
 use ringslot_tests::wait;
@@ -32,21 +33,13 @@ fn client(server: &Server) -> Client {
 /// Returns a key of each core, and the core of a client: a script that names only its own core's key stops nobody else.
 fn keys_by_core(server: &Server) -> [String; 2] {
     let busy_key = |core: usize| {
-        (0..).map(|i| format!("key:{i}")).find(|key| slot_of(key) / 128 % 2 == core).expect("there are many")
+        (0..)
+            .map(|i| format!("key:{i}"))
+            .find(|key| slot_of(key.as_bytes()) / 128 % 2 == core)
+            .expect("there are many")
     };
     assert!(server.port() > 0);
     [busy_key(0), busy_key(1)]
-}
-
-fn slot_of(key: &str) -> usize {
-    let mut crc = 0_u16;
-    for byte in key.bytes() {
-        crc ^= u16::from(byte) << 8;
-        for _ in 0..8 {
-            crc = if crc & 0x8000 != 0 { crc << 1 ^ 0x1021 } else { crc << 1 };
-        }
-    }
-    usize::from(crc & 0x3fff)
 }
 
 #[test]

@@ -7,6 +7,7 @@ pub mod bank;
 pub mod cache;
 mod mix;
 mod queues;
+pub mod routing;
 mod search;
 mod spare;
 pub mod stock;

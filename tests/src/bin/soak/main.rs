@@ -18,7 +18,6 @@ mod gateway;
 mod loads;
 mod node;
 mod options;
-mod router;
 mod soak;
 
 use std::process::ExitCode;

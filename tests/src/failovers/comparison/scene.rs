@@ -6,13 +6,13 @@ use crate::failovers::hosts::{Hosts, RECOVERY, call, connect, port_of, shows};
 use crate::failovers::network::ip_of;
 use crate::program::Program;
 use crate::random::Random;
+use crate::router::SLOTS;
 use crate::server::{LOG, Setup, TempDir};
 use crate::{nodes, preload, wait};
 use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{fs, thread};
 
-const SLOTS: usize = 16384;
 /// The default of `save`, which other tests turn off.
 const SAVE_POINTS: &str = "3600 1 300 100 60 10000";
 /// The pause between two looks at the nodes.

@@ -1,7 +1,8 @@
 //! A client that writes numbers to one shard, and finds out in the end which of them are lost.
 
-use crate::client::Client;
-use crate::failovers::hosts::{RECOVERY, call, connect, node_at};
+use crate::failovers::hosts::{RECOVERY, call, connect_at, port_of};
+use crate::reply::Value;
+use crate::router::{Answer, Request, Router, command};
 use crate::wait;
 use std::collections::HashSet;
 use std::sync::mpsc::{self, Receiver, Sender, TryRecvError};
@@ -90,17 +91,16 @@ impl Writer {
     }
 }
 
-/// Like a real client, this one stays with a node until that fails it or redirects it.
-fn write(key: &str, mut node: usize, nodes: usize, end: &Receiver<()>) -> Vec<Write> {
-    let mut clients: Vec<Option<Client>> = (0..nodes).map(|_| None).collect();
-    let (mut writes, mut last, mut has_failed, mut next_node) = (Vec::new(), Instant::now(), false, node);
+/// Writes until the sender of `end` is dropped, and returns the acknowledged writes.
+fn write(key: &str, first: usize, nodes: usize, end: &Receiver<()>) -> Vec<Write> {
+    let ports: Vec<u16> = (first..first + nodes).map(|node| port_of(node % nodes)).collect();
+    let mut router = Router::new(&ports, connect_at);
+    router.patience = PATIENCE;
+    let (mut writes, mut last, mut has_failed) = (Vec::new(), Instant::now(), false);
     for number in 0u64.. {
-        let mut client = clients[node].take().or_else(|| Some(connect(node).ok()?.with_deadline(PATIENCE)));
-        let reply =
-            client.as_mut().and_then(|client| client.try_call(&["SADD", key, &number.to_string()]).ok());
-        clients[node] = client.filter(|_| reply.is_some());
+        let answer = router.send(&[Request::of(command(&["SADD", key, &number.to_string()]))]).remove(0);
         let gap = last.elapsed();
-        if reply.as_ref().is_some_and(|reply| !reply.is_error()) {
+        if let Answer::Reply(Value::Integer(_)) = answer {
             writes.push(Write { number, gap, ends_outage: has_failed });
             (last, has_failed) = (last + gap, false);
             if end.try_recv() == Err(TryRecvError::Disconnected) {
@@ -109,12 +109,11 @@ fn write(key: &str, mut node: usize, nodes: usize, end: &Receiver<()>) -> Vec<Wr
             thread::sleep(PAUSE);
             continue;
         }
-        assert!(gap < 2 * RECOVERY, "no write is acknowledged: node {node} answers {reply:?}");
+        assert!(gap < 2 * RECOVERY, "no write is acknowledged: the last answer is {answer:?}");
         has_failed = true;
-        node = reply.and_then(|reply| node_at(&reply.text())).unwrap_or_else(|| {
-            next_node = (next_node + 1) % nodes;
-            next_node
-        });
+        if let Answer::Reply(_) = answer {
+            router.leave(router.home_of(key));
+        }
         thread::sleep((gap / 20).min(LONGEST_PAUSE));
     }
     writes

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::thread;
 use std::time::Duration;
 
-use ringslot_tests::client::Client;
-use ringslot_tests::nodes::{create, moved_to};
+use ringslot_tests::nodes::create;
 use ringslot_tests::program::Program;
 use ringslot_tests::random::Random;
-use ringslot_tests::reply::{Value, encode};
+use ringslot_tests::reply::Value;
+use ringslot_tests::router::{Request, Router};
 use ringslot_tests::server::Server;
 use ringslot_tests::values::args;
 use ringslot_tests::{wait, with_peers};
@@ -24,9 +24,9 @@ const BETWEEN: usize = 200;
 /// The value of each key, by database and name.
 type Contents = BTreeMap<(usize, String), String>;
 
-/// A client that keeps a connection to the primary of each of the [`TAGS`].
+/// A client that writes to the primary of each of the [`TAGS`].
 struct Writer {
-    clients: [Client; 3],
+    router: Router<'static>,
     acknowledged: Contents,
 }
 
@@ -50,23 +50,10 @@ impl Writer {
         self.acknowledged.extend(homes.into_iter().map(|home| ((home, key.clone()), db.to_string())));
     }
 
-    /// Runs commands on a shard, and follows MOVED. Returns the last reply. Panics at any other error.
+    /// Runs a transaction on a shard, and follows redirections. Returns its results. Panics at any other error.
     fn run(&mut self, shard: usize, commands: &[&str]) -> Value {
-        loop {
-            let client = &mut self.clients[shard];
-            client
-                .send_raw(&commands.iter().flat_map(|line| encode(&args(line))).collect::<Vec<_>>())
-                .expect("it reads");
-            let mut replies: Vec<Value> =
-                commands.iter().map(|_| client.try_read().expect("it answers")).collect();
-            match replies.iter().find_map(moved_to) {
-                Some(port) => *client = Client::to_port(port),
-                None => {
-                    assert!(!replies.iter().any(Value::is_error), "{commands:?}: {replies:?}");
-                    return replies.pop().expect("a reply");
-                }
-            }
-        }
+        let request = Request::at(TAGS[shard].as_bytes(), commands.iter().map(|line| args(line)).collect());
+        self.router.call(request).success().unwrap_or_else(|error| panic!("{commands:?}: {error}"))
     }
 }
 
@@ -88,8 +75,7 @@ fn four_databases_lose_no_key_on_the_way_to_ringslot_and_back(valkey: &Program) 
         |program: &Program| setup(program).cores(2).with("cluster-databases", &DATABASES.to_string()).start();
     let mut servers = [valkey; 3].map(node);
     create(&servers.iter().collect::<Vec<_>>());
-    let mut writer =
-        Writer { clients: servers.each_ref().map(Server::client), acknowledged: Contents::new() };
+    let mut writer = Writer { router: Router::to(&[servers[0].port()]), acknowledged: Contents::new() };
     let shared = Arc::new((AtomicUsize::new(0), AtomicBool::new(false)));
     let thread = thread::spawn({
         let shared = Arc::clone(&shared);

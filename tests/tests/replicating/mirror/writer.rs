@@ -2,15 +2,14 @@
 //!
 //! A write that a failover or a slot move interrupts is given up: whatever the source has in the end is the truth.
 
-use std::collections::hash_map::{Entry, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-use ringslot_tests::client::{Address, Client};
+use ringslot_tests::history::repeat_during;
 use ringslot_tests::mirror::DEADLINE;
 use ringslot_tests::random::Random;
-use ringslot_tests::reply::{Value, encode};
+use ringslot_tests::reply::Value;
+use ringslot_tests::router::{Answer, Request, Router};
 use ringslot_tests::server::Server;
 use ringslot_tests::values::{self, Args, args};
 use ringslot_tests::wait;
@@ -21,6 +20,8 @@ pub const TAGS: usize = 16;
 const AROUND: usize = 150;
 /// The pause between two writes leaves processors to the other tests.
 const PAUSE: Duration = Duration::from_millis(2);
+/// The errors of a cluster that is changing.
+const CHANGING: [&str; 7] = ["MOVED", "ASK", "TRYAGAIN", "UNREACHABLE", "CLUSTERDOWN", "READONLY", "LOADING"];
 
 /// `@` is a hash tag, `#` a small random number, and `%` the number of the write. Several commands are a transaction.
 const WRITES: [&str; 22] = [
@@ -51,10 +52,7 @@ const WRITES: [&str; 22] = [
 const SLIDING: &str = "INCR @session; PEXPIRE @session 700";
 
 pub struct Writer {
-    ports: Vec<u16>,
-    /// The port that has served each tag last.
-    routes: [u16; TAGS],
-    clients: HashMap<u16, Client>,
+    router: Router<'static>,
     writes: Vec<&'static str>,
     random: Random,
     count: usize,
@@ -64,9 +62,8 @@ impl Writer {
     /// Returns a writer to these nodes, after it has given them random values.
     pub fn fill(nodes: &[&Server]) -> Writer {
         let ports: Vec<u16> = nodes.iter().map(|node| node.port()).collect();
-        let (routes, random) = ([ports[0]; TAGS], Random::new(1));
         let mut writer =
-            Writer { ports, routes, clients: HashMap::new(), writes: WRITES.into(), random, count: 0 };
+            Writer { router: Router::to(&ports), writes: WRITES.into(), random: Random::new(1), count: 0 };
         for tag in 0..TAGS {
             let mut commands =
                 writer.commands(tag, "DEL @jobs @0 @1; XGROUP CREATE @jobs workers 0 MKSTREAM");
@@ -93,23 +90,18 @@ impl Writer {
             wait::until(DEADLINE, || (done.load(Ordering::Relaxed) >= goal).then_some(()))
                 .expect("writes succeed");
         };
-        std::thread::scope(|scope| {
-            // The sender is dropped also if the task panics.
-            let (_running, end) = mpsc::channel::<()>();
-            scope.spawn(move || {
-                while end.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
-                    done.fetch_add(self.write().is_ok().into(), Ordering::Relaxed);
-                }
-                for tag in 0..TAGS {
-                    let commands = self.commands(tag, "EXPIRE @session 3600");
-                    wait::until_ok("the last writes", DEADLINE, || self.send(tag, &commands));
-                }
-            });
+        let write = || _ = done.fetch_add(self.write().is_ok().into(), Ordering::Relaxed);
+        let result = repeat_during([write], PAUSE, || {
             await_writes();
             let result = task();
             await_writes();
             result
-        })
+        });
+        for tag in 0..TAGS {
+            let commands = self.commands(tag, "EXPIRE @session 3600");
+            wait::until_ok("the last writes", DEADLINE, || self.send(tag, &commands));
+        }
+        result
     }
 
     fn write(&mut self) -> Result<(), String> {
@@ -127,41 +119,22 @@ impl Writer {
         text.replace('#', &self.random.below(5).to_string()).split("; ").map(args).collect()
     }
 
-    /// Sends a command or a transaction, and follows an ASK. Fails if the cluster is changing, and panics at other errors.
+    /// Sends a command or a transaction, and follows redirections. Fails if the cluster is changing, and panics at other errors.
     fn send(&mut self, tag: usize, commands: &[Args]) -> Result<(), String> {
         let commands = match commands {
             [_] => commands.to_vec(),
             _ => [&[args("MULTI")], commands, &[args("EXEC")]].concat(),
         };
-        let Err(error) = self.exchange(self.routes[tag], &commands) else { return Ok(()) };
-        let port = error.rsplit(':').next().and_then(|port| port.parse().ok());
-        match (error.split(' ').next().unwrap_or_default(), port) {
-            ("ASK", Some(port)) => return self.exchange(port, &[vec![args("ASKING")], commands].concat()),
-            ("MOVED", Some(port)) => self.routes[tag] = port,
-            ("UNREACHABLE" | "CLUSTERDOWN" | "READONLY" | "LOADING", _) => {
-                self.routes[tag] = *self.random.pick(&self.ports)
-            }
-            ("TRYAGAIN", _) => {}
-            _ => panic!("the writer got {error}"),
-        }
+        let error = match self.router.call(Request::at(tag.to_string().as_bytes(), commands)) {
+            Answer::Unknown(error) => return Err(error.to_string()),
+            Answer::Refused(error) | Answer::Reply(Value::Error(error)) => error,
+            Answer::Reply(Value::Array(results)) => match results.into_iter().find(Value::is_error) {
+                Some(error) => error.text(),
+                None => return Ok(()),
+            },
+            Answer::Reply(_) => return Ok(()),
+        };
+        assert!(CHANGING.iter().any(|code| error.starts_with(code)), "the writer got {error}");
         Err(error)
-    }
-
-    /// Sends a pipeline, and fails with its first error.
-    fn exchange(&mut self, port: u16, commands: &[Args]) -> Result<(), String> {
-        let mut exchange = || {
-            let client = match self.clients.entry(port) {
-                Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => entry.insert(Client::connect(&Address::Port(port)).ok()?),
-            };
-            client.send_raw(&commands.iter().flat_map(|command| encode(command)).collect::<Vec<_>>()).ok()?;
-            commands.iter().map(|_| client.try_read().ok()).collect::<Option<Vec<_>>>()
-        };
-        let Some(replies) = exchange() else {
-            self.clients.remove(&port);
-            return Err("UNREACHABLE".into());
-        };
-        let results = if let Some(Value::Array(results)) = replies.last() { &results[..] } else { &[] };
-        replies.iter().chain(results).find(|reply| reply.is_error()).map_or(Ok(()), |error| Err(error.text()))
     }
 }

@@ -3,12 +3,12 @@
 use ringslot_tests::nodes::slots;
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
+use ringslot_tests::router::{SLOTS, slot_of};
 
 use super::any_shard;
 use super::backup::run_tool;
 use crate::loads::BUSY_KEYS;
 use crate::node::{Node, words};
-use crate::router::{SLOTS, slot_of};
 use crate::soak::{Harm, Look, Outcome, Soak, lock};
 
 /// How many slots move together with a busy one.

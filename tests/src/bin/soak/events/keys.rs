@@ -2,11 +2,12 @@
 
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::{Value, quoted};
+use ringslot_tests::router::{Request, command};
 
 use super::any_shard;
+use crate::loads::routing::LoadRouter;
 use crate::loads::{BUSY_KEYS, EXPIRY_DB, MIX_DBS, cache};
 use crate::node::Node;
-use crate::router::{Request, Router, command};
 use crate::soak::{Look, Outcome, Soak};
 
 /// So many keys stay in a busy slot. Expiry needs several steps to get past them.
@@ -24,7 +25,7 @@ pub fn expiry(soak: &Soak, random: &mut Random) -> Outcome {
     };
     // Otherwise eviction would take these keys first.
     limit(2 * soak.fleet.maxmemory)?;
-    let (mut router, tag) = (Router::new(soak, EXPIRY_DB), BUSY_KEYS[0]);
+    let (mut router, tag) = (LoadRouter::new(soak, EXPIRY_DB), BUSY_KEYS[0]);
     let staying = |words: &[&str]| -> Vec<Request> {
         let key = |number| format!("{tag}:stays:{number}");
         (0..STAYING).map(|n| Request::of(command(&[&[words[0], &key(n)], &words[1..]].concat()))).collect()
@@ -60,7 +61,7 @@ pub fn eviction(soak: &Soak, random: &mut Random) -> Outcome {
     let most = soak.fleet.maxmemory as u64;
     // The data that stays takes a third.
     limit(primary.info()?.number("used_memory").clamp(most * 2 / 3, most))?;
-    let (mut router, mut heard) = (Router::new(soak, cache::DB), 0);
+    let (mut router, mut heard) = (LoadRouter::new(soak, cache::DB), 0);
     soak.await_job(&format!("eviction on {primary}"), || {
         cache::flood(soak, &mut router, random)?;
         // The reply to PING comes behind the notifications so far.

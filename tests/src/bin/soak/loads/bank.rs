@@ -9,9 +9,11 @@ use std::time::{Duration, Instant};
 
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
+use ringslot_tests::router::{Answer, Request, command};
+use ringslot_tests::values::Args;
 
+use crate::loads::routing::LoadRouter;
 use crate::node::{Node, words};
-use crate::router::{Answer, Args, Request, Router, command};
 use crate::soak::{Outcome, Soak, Tally, lock};
 
 const DB: u16 = 0;
@@ -94,7 +96,7 @@ impl Book {
     }
 
     /// Reads the book, and compares it with what was acknowledged. Returns how many transfers a crash has lost.
-    fn reconcile(&mut self, soak: &Soak, router: &mut Router) -> Outcome<usize> {
+    fn reconcile(&mut self, soak: &Soak, router: &mut LoadRouter) -> Outcome<usize> {
         let count = self.count_in(&router.insist(&[self.request(vec![command(&self.reading())])])?[0])?;
         let known = self.acknowledged.len();
         let is_unsure = std::mem::take(&mut self.is_unsure);
@@ -113,7 +115,7 @@ impl Book {
     }
 
     /// Sends the next transfer. Returns why it was not acknowledged, if it was not.
-    fn send_transfer(&mut self, router: &mut Router) -> Outcome<Option<String>> {
+    fn send_transfer(&mut self, router: &mut LoadRouter) -> Outcome<Option<String>> {
         let number = self.acknowledged.len();
         let (from, to, amount) = self.transfer(number);
         let (count, from, to, amount) =
@@ -134,7 +136,7 @@ impl Book {
         };
         match router.send(&[self.request(commands)])?.remove(0) {
             Answer::Refused(why) => Ok(Some(why)),
-            Answer::Unknown => {
+            Answer::Unknown(_) => {
                 self.is_unsure = true;
                 Ok(Some("the connection has broken".into()))
             }
@@ -164,12 +166,12 @@ pub fn open(soak: &Soak) -> Outcome {
         0 => Request::of(command(&["SET", &key, "0"])),
         _ => Request::of(command(&["SET", &key, "0", "EX", "604800"])),
     };
-    Router::new(soak, DB).insist(&keys.map(set).collect::<Vec<_>>()).map(drop)
+    LoadRouter::new(soak, DB).insist(&keys.map(set).collect::<Vec<_>>()).map(drop)
 }
 
 pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
     // A book has connections of its own, so that it notices each one that breaks.
-    let mut books: Vec<_> = books(soak).into_iter().map(|book| (book, Router::new(soak, DB))).collect();
+    let mut books: Vec<_> = books(soak).into_iter().map(|book| (book, LoadRouter::new(soak, DB))).collect();
     while soak.goes_on() {
         let (start, mut is_whole) = (Instant::now(), true);
         for (book, router) in &mut books {
@@ -195,7 +197,7 @@ pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
 
 /// Returns how many transfers each book has.
 pub fn count_transfers(soak: &Soak) -> Outcome<Vec<usize>> {
-    let (mut router, books) = (Router::new(soak, DB), books(soak));
+    let (mut router, books) = (LoadRouter::new(soak, DB), books(soak));
     let readings: Vec<_> = books.iter().map(|book| book.request(vec![command(&book.reading())])).collect();
     books.iter().zip(router.insist(&readings)?).map(|(book, reply)| book.count_in(&reply)).collect()
 }

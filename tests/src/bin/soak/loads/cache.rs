@@ -8,9 +8,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
+use ringslot_tests::router::{Request, command};
 
 use super::filler;
-use crate::router::{Request, Router, command};
+use crate::loads::routing::LoadRouter;
 use crate::soak::{Outcome, Soak, Tally, lock};
 
 pub const DB: u16 = 0;
@@ -37,7 +38,7 @@ fn content(key: u64) -> Vec<u8> {
 }
 
 /// Writes values of about so many bytes together.
-fn write(soak: &Soak, router: &mut Router, random: &mut Random, bytes: usize) -> Outcome {
+fn write(soak: &Soak, router: &mut LoadRouter, random: &mut Random, bytes: usize) -> Outcome {
     let set = |_| {
         let key = any_key(soak, random);
         let longest = if random.one_in(8) { 2000 } else { LONGEST_TTL_MS };
@@ -50,18 +51,18 @@ fn write(soak: &Soak, router: &mut Router, random: &mut Random, bytes: usize) ->
 }
 
 /// Writes a twentieth of the size of the data.
-pub fn flood(soak: &Soak, router: &mut Router, random: &mut Random) -> Outcome {
+pub fn flood(soak: &Soak, router: &mut LoadRouter, random: &mut Random) -> Outcome {
     (0..(soak.bytes() / 20) >> 19).try_for_each(|_| write(soak, router, random, 1 << 19))
 }
 
 /// Fills the memory that the stock leaves.
 pub fn fill(soak: &Soak) -> Outcome {
-    let (mut router, mut random) = (Router::new(soak, DB), Random::new(soak.options.seed));
+    let (mut router, mut random) = (LoadRouter::new(soak, DB), Random::new(soak.options.seed));
     (0..15).try_for_each(|_| flood(soak, &mut router, &mut random))
 }
 
 pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
-    let (mut router, mut random) = (Router::new(soak, DB), Random::new(!soak.options.seed));
+    let (mut router, mut random) = (LoadRouter::new(soak, DB), Random::new(!soak.options.seed));
     lock(tally).awaits = "the replies to a batch of SET and GET".into();
     while soak.goes_on() {
         let (start, start_ms) = (Instant::now(), now_ms());

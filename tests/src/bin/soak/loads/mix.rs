@@ -9,9 +9,11 @@ use std::time::{Duration, Instant};
 use ringslot_tests::generator::{Family, Generator, Group, Step};
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
+use ringslot_tests::router::{Answer, Request, command};
+use ringslot_tests::values::Args;
 
 use super::MIX_DBS;
-use crate::router::{Answer, Args, Request, Router, command};
+use crate::loads::routing::LoadRouter;
 use crate::soak::{Outcome, Soak, Tally, lock};
 
 /// These would reach the data or the settings of other loads.
@@ -26,7 +28,7 @@ pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
     let mut groups: Vec<Group> = Group::ALL.iter().map(|(_, group)| *group).collect();
     groups.extend([Family::Redis, Family::Valkey].into_iter().flat_map(Family::groups));
     let mut generator = Generator::new(soak.options.seed, soak.setting.has_slots(), &groups);
-    let (mut router, mut random) = (Router::new(soak, MIX_DBS[0]), Random::new(soak.options.seed));
+    let (mut router, mut random) = (LoadRouter::new(soak, MIX_DBS[0]), Random::new(soak.options.seed));
     let mut comparisons = 0;
     lock(tally).awaits = "the replies to a pipeline".into();
     while soak.goes_on() {
@@ -58,7 +60,7 @@ pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
 }
 
 /// Returns the command of a step. There is none for the payload of a key that does not exist.
-fn arguments(step: Step, router: &mut Router) -> Outcome<Option<Args>> {
+fn arguments(step: Step, router: &mut LoadRouter) -> Outcome<Option<Args>> {
     Ok(match step {
         Step::Command { args, .. } => Some(args),
         Step::RandomKey { .. } => Some(command(&["RANDOMKEY"])),
@@ -108,7 +110,7 @@ fn clear(soak: &Soak) -> Outcome {
             let unlink = |key: &Value| Request::of(vec![b"UNLINK".into(), key.bytes().into()]);
             requests.extend(keys.iter().flat_map(Value::items).map(unlink));
         }
-        Router::new(soak, db).insist(&requests)?;
+        LoadRouter::new(soak, db).insist(&requests)?;
     }
     Ok(())
 }

@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
+use ringslot_tests::router::{Answer, Request, command};
+use ringslot_tests::values::Args;
 use ringslot_tests::values::args;
 
+use crate::loads::routing::LoadRouter;
 use crate::node::words;
-use crate::router::{Answer, Args, Request, Router, command};
 use crate::soak::{Outcome, Soak, Tally, lock};
 
 const ITEMS: usize = 1_000;
@@ -41,11 +43,11 @@ fn write(item: usize, stamp: u64, random: &mut Random) -> Request {
 pub fn fill(soak: &Soak) -> Outcome {
     let mut random = Random::new(soak.options.seed);
     let items = (0..ITEMS).map(|item| write(item, 0, &mut random));
-    Router::new(soak, 0).insist(&items.chain([Request::of(args(CREATE))]).collect::<Vec<_>>()).map(drop)
+    LoadRouter::new(soak, 0).insist(&items.chain([Request::of(args(CREATE))]).collect::<Vec<_>>()).map(drop)
 }
 
 pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
-    let (mut router, mut random) = (Router::new(soak, 0), Random::new(soak.options.seed));
+    let (mut router, mut random) = (LoadRouter::new(soak, 0), Random::new(soak.options.seed));
     lock(tally).awaits = "the replies to its queries".into();
     for stamp in (1_u64..).take_while(|_| soak.goes_on()) {
         let (start, item) = (Instant::now(), random.below(ITEMS));
@@ -102,7 +104,7 @@ fn reply_in(soak: &Soak, start: Instant, answer: Answer) -> Option<Value> {
 /// Commands that go to one shard, which the stamp picks.
 struct Survey<'a, 'b> {
     soak: &'a Soak<'a>,
-    router: &'b mut Router<'a>,
+    router: &'b mut LoadRouter<'a>,
     stamp: u64,
     start: Instant,
 }

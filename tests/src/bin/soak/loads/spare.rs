@@ -5,14 +5,16 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::SPARE_DBS;
-use crate::router::{Request, Router, command};
+use ringslot_tests::router::{Request, command};
+
+use crate::loads::routing::LoadRouter;
 use crate::soak::{Outcome, Soak, Tally, lock};
 
 const PAGES: usize = 50;
 const PAUSE: Duration = Duration::from_secs(1);
 
 pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
-    let mut router = Router::new(soak, SPARE_DBS[0]);
+    let mut router = LoadRouter::new(soak, SPARE_DBS[0]);
     let page = |number| Request::of(command(&["SET", &format!("page:{number}"), "cached"]));
     let pages: Vec<Request> = (0..PAGES).map(page).collect();
     lock(tally).awaits = "a flush of its database".into();

@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 
 use ringslot_tests::random::Random;
 use ringslot_tests::reply::Value;
+use ringslot_tests::router::{Request, command};
+use ringslot_tests::values::Args;
 
 use super::{STOCK_DB, filler};
+use crate::loads::routing::LoadRouter;
 use crate::node::{Node, words};
-use crate::router::{Args, Request, Router, command};
 use crate::soak::{Outcome, Soak, Tally, lock};
 
 const STRING_BYTES: usize = 3000;
@@ -51,7 +53,7 @@ fn element(large: usize, number: usize, is_first: bool) -> (Args, Value) {
 }
 
 pub fn fill(soak: &Soak) -> Outcome {
-    let mut router = Router::new(soak, STOCK_DB);
+    let mut router = LoadRouter::new(soak, STOCK_DB);
     let large = (0..LARGE_VALUES).flat_map(|large| (0..elements(soak)).map(move |n| element(large, n, true)));
     let mut writes =
         (0..strings(soak)).map(string).chain(large).map(|(args, _)| Request::of(args)).peekable();
@@ -62,7 +64,7 @@ pub fn fill(soak: &Soak) -> Outcome {
 }
 
 pub fn work(soak: &Soak, tally: &Mutex<Tally>) -> Outcome {
-    let (mut router, mut random) = (Router::new(soak, STOCK_DB), Random::new(soak.options.seed));
+    let (mut router, mut random) = (LoadRouter::new(soak, STOCK_DB), Random::new(soak.options.seed));
     lock(tally).awaits = "the replies to a batch of writes".into();
     while soak.goes_on() {
         let start = Instant::now();
