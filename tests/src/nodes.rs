@@ -246,14 +246,20 @@ pub fn is_primary(server: &Server) -> bool {
     server.client().call(&["ROLE"]).items()[0].text() == "master"
 }
 
-/// Repeats CLUSTER FAILOVER with these options until a node is a primary. An election can time out on a busy machine.
+/// Repeats CLUSTER FAILOVER with these options until a node is a primary. Without options, the former primary also has to
+/// step down: on a busy machine an election can time out, and its winner can give the role back.
 #[track_caller]
 pub fn promote(node: &Server, options: &[&str]) {
     let (mut client, mut asked) = (node.client(), None::<Instant>);
     let (command, mut reply) = ([&["CLUSTER", "FAILOVER"], options].concat(), String::new());
+    let lines = nodes(&mut client).expect("the node answers");
+    let former = lines[&my_id(&mut client)].primary.clone().filter(|_| options.is_empty());
     wait::until_ok("the replica is promoted", 4 * AGREE, || {
         if client.call(&["ROLE"]).items()[0].text() == "master" {
-            return Ok(());
+            return match &former {
+                Some(id) if nodes(&mut client)?[id].is("master") => Err(format!("{id} is still a primary")),
+                _ => Ok(()),
+            };
         }
         if asked.is_none_or(|time| time.elapsed() > ASK_AGAIN) {
             reply = client.call(&command).text();
