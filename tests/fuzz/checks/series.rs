@@ -13,7 +13,7 @@ fn fields() -> (Series, Vec<ReadField>) {
     let options = Options {
         retention: 800,
         chunk_size: 48,
-        is_plain: false,
+        is_uncompressed: false,
         policy: None,
         ignored_time: 0,
         ignored_value: 0.0,

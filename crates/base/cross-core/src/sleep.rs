@@ -61,7 +61,7 @@ impl Senders {
     }
 }
 
-/// The flags of all cores. Every change of one is an exchange: the model checker does not order a plain store with those.
+/// The flags of all cores. Every change of one is an exchange: the model checker does not order an ordinary store with those.
 pub struct Flags(Box<[Line<AtomicBool>]>);
 
 impl Flags {
@@ -94,7 +94,7 @@ impl Flags {
         cores_in(cores).filter(|&core| self.take_one(core)).fold(0, |taken, core| taken | 1 << core)
     }
 
-    /// The plain load keeps the cache line shared while the core is awake. The swap picks one of several senders.
+    /// The ordinary load keeps the cache line shared while the core is awake. The swap picks one of several senders.
     fn take_one(&self, core: usize) -> bool {
         let Line(flag) = &self.0[core];
         flag.load(Ordering::Relaxed) && flag.swap(false, Ordering::SeqCst)

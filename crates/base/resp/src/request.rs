@@ -610,16 +610,16 @@ fn inline(buffer: &[u8], start: usize, limits: &Limits, out: &mut Batch) -> Resu
 /// after it, or `None` if the quotes are not balanced.
 fn inline_argument(line: &[u8], at: usize, line_start: usize, out: &mut Batch) -> Option<usize> {
     let rest = &line[at..];
-    let plain = rest.iter().position(|&byte| ends_argument(byte) || is_quote(byte)).unwrap_or(rest.len());
-    if !rest.get(plain).is_some_and(|&byte| is_quote(byte)) {
-        out.args.push(Arg::in_buffer(line_start + at, plain));
-        return Some(at + plain);
+    let literal = rest.iter().position(|&byte| ends_argument(byte) || is_quote(byte)).unwrap_or(rest.len());
+    if !rest.get(literal).is_some_and(|&byte| is_quote(byte)) {
+        out.args.push(Arg::in_buffer(line_start + at, literal));
+        return Some(at + literal);
     }
     let start = out.unescaped.len();
-    out.unescaped.extend_from_slice(&rest[..plain]);
-    let used = unescape(&rest[plain..], &mut out.unescaped)?;
+    out.unescaped.extend_from_slice(&rest[..literal]);
+    let used = unescape(&rest[literal..], &mut out.unescaped)?;
     out.args.push(Arg::unescaped(start, out.unescaped.len() - start));
-    Some(at + plain + used)
+    Some(at + literal + used)
 }
 
 /// Reads the rest of an argument from its first quote on, and appends it without quotes and escapes. Returns how many

@@ -150,9 +150,9 @@ fn every_row_agrees_with_the_facts() {
             assert_eq!(ours, specs, "{name}");
         }
         let mut flags: Vec<String> = flags.iter().map(|flag| flag.to_lowercase()).collect();
-        let plain =
+        let simple =
             |spec: &KeyFacts| matches!(spec.find, FindFacts::Range(..)) && spec.begin.starts_with("index");
-        if specs.iter().any(|spec| !plain(spec)) {
+        if specs.iter().any(|spec| !simple(spec)) {
             flags.push("movablekeys".to_string());
         }
         flags.sort_unstable();

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! Most locks, counters and rate limiters are confined. Such a script never has to begin again, so it copies no value, and may
-//! run wherever a plain command may: in a share of a divided pipeline, and in a transaction that has only its own slots.
+//! run wherever an ordinary command may: in a share of a divided pipeline, and in a transaction that has only its own slots.
 //!
 //! A script is confined if all of this holds:
 //!

@@ -248,7 +248,7 @@ impl Engine {
         let settings = Settings::of(&config, self.keyspace.setup().hash_seed);
         let old = std::mem::replace(&mut self.settings, settings);
         // DEBUG sets this limit; it is not in the configuration.
-        self.settings.types.list.plain_from = old.types.list.plain_from;
+        self.settings.types.list.unpacked_from = old.types.list.unpacked_from;
         self.effects.attend(config.notify_keyspace_events(), self.effects.attention(), &mut self.keyspace);
         settings::follow_policy(&mut self.keyspace, &self.config, &config, self.now.unix_ms());
         self.config = config;

@@ -324,7 +324,7 @@ impl Engine {
         keys.sort_unstable();
         keys.dedup();
         let find = |key| self.keyspace.find(db, self.keyspace.locate(key), key);
-        keys.into_iter().filter_map(find).map(|entry| entry.plain_memory()).sum()
+        keys.into_iter().filter_map(find).map(|entry| entry.uncompressed_memory()).sum()
     }
 }
 

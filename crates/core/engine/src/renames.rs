@@ -11,11 +11,11 @@ impl Engine {
     #[inline]
     pub fn translate<'a>(&self, commands: impl Iterator<Item = Args<'a>> + Clone) -> Option<OwnedBatch> {
         let renames = self.settings.renames.as_deref()?;
-        commands.clone().find(|args| renames.meaning(args.get(0)) != Name::Plain)?;
+        commands.clone().find(|args| renames.meaning(args.get(0)) != Name::Ordinary)?;
         let mut translated = OwnedBatch::new();
         for args in commands {
             match renames.meaning(args.get(0)) {
-                Name::Plain => translated.push(args),
+                Name::Ordinary => translated.push(args),
                 Name::Of(original) => translated.push_as(original.as_bytes(), args),
                 // No command has a zero byte in its name, and the error quotes a name up to that byte.
                 Name::Hidden => translated.push_as(&[args.get(0), b"\0"].concat(), args),

@@ -153,7 +153,7 @@ impl Snapshots {
     /// Whether a huge value is small enough to be written at once while somebody waits for all keys.
     pub fn is_soon_written(keyspace: &Keyspace, scale: Scale, db: u16, key: &[u8]) -> bool {
         let entry = keyspace.find(db, keyspace.locate(key), key);
-        entry.is_some_and(|entry| entry.plain_memory() <= scale.of(HUGE_IN_DEMAND))
+        entry.is_some_and(|entry| entry.uncompressed_memory() <= scale.of(HUGE_IN_DEMAND))
     }
 
     /// Whether a command would change a huge value of this core that is still to be written.
@@ -213,7 +213,7 @@ impl Snapshot {
     /// Whether a key has a huge value that is still to be written, and can be read in steps.
     fn lacks_huge(&self, keyspace: &Keyspace, db: u16, key: &Key<'_>) -> bool {
         let Snapshot { walks, output } = self;
-        let is_huge = |entry: Entry<'_>| entry.can_be_pinned() && output.is_huge(entry.plain_memory());
+        let is_huge = |entry: Entry<'_>| entry.can_be_pinned() && output.is_huge(entry.uncompressed_memory());
         walks.get(key.place.slot).is_some_and(|walk| walk.lacks(output.databases.at_cut(db), key))
             && keyspace.find(db, key.place, key.bytes).is_some_and(is_huge)
     }
@@ -354,7 +354,7 @@ impl SnapshotWork<'_> {
                         .for_each(|entry| output.write(db, entry, false));
                 }
             }
-            self.keyspace.forget_plain_copies();
+            self.keyspace.forget_uncompressed_copies();
         };
         // Keys that cannot be found are for the handler to refuse.
         let _ = row.for_each_key(args, |at| write(args.get(at)));

@@ -162,14 +162,15 @@ impl Keyspace {
     /// Returns how many bytes, without compression, a key may have that is missing in [`Keyspace::biggest`] because the list is full.
     /// No such key is expected to compress better than all listed ones.
     pub fn most_unlisted(&self) -> usize {
-        let unpacked = |big: BigKey<'_>| self.biggest.bound as usize * big.entry.plain_memory() / big.bytes;
+        let unpacked =
+            |big: BigKey<'_>| self.biggest.bound as usize * big.entry.uncompressed_memory() / big.bytes;
         self.biggest().map(unpacked).fold(self.biggest.bound as usize, usize::max)
     }
 
     /// Returns the bytes of the largest value that is no string, without compression and as far as it is listed.
     pub fn largest_collection(&self) -> usize {
         let collections = self.biggest().filter(|big| big.entry.value_type() != ValueType::String);
-        collections.map(|big| big.entry.plain_memory()).max().unwrap_or(0)
+        collections.map(|big| big.entry.uncompressed_memory()).max().unwrap_or(0)
     }
 
     /// Returns whether [`Keyspace::look_for_big`] is in the middle of a walk.

@@ -23,7 +23,7 @@ pub struct Chunk {
     base: NonNull<u8>,
 }
 
-// SAFETY: a chunk is plain memory that nobody else refers to.
+// SAFETY: a chunk is ordinary memory that nobody else refers to.
 unsafe impl Send for Chunk {}
 
 impl Chunk {
@@ -39,7 +39,7 @@ impl Chunk {
     }
 
     /// Returns a chunk in small pages, not touched yet. Without memory the process ends, as with any allocation.
-    pub(crate) fn plain() -> Chunk {
+    pub(crate) fn ordinary() -> Chunk {
         Chunk::map(Pages::Small)
             .unwrap_or_else(|| std::alloc::handle_alloc_error(std::alloc::Layout::new::<[u8; CHUNK]>()))
     }
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn chunks_are_aligned_and_writable() {
-        for chunk in [Chunk::plain(), Chunk::populate().unwrap()] {
+        for chunk in [Chunk::ordinary(), Chunk::populate().unwrap()] {
             let base = chunk.base;
             assert_eq!(base.as_ptr() as usize % CHUNK, 0);
             // SAFETY: inside of a chunk that lives until the end of the loop.

@@ -85,7 +85,7 @@ impl Entry<'_> {
     }
 
     /// Returns what [`Entry::memory`] would be without compression. Replies, copies and payloads are about that large.
-    pub fn plain_memory(self) -> usize {
+    pub fn uncompressed_memory(self) -> usize {
         self.memory() + if self.record.is_tagged() { self.savings().saved() } else { 0 }
     }
 

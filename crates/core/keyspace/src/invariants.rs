@@ -37,8 +37,8 @@ impl Keyspace {
                     blocks.push((record.to_bits() as usize, record.size(), block_of(record.size())));
                     boxed += if record.is_boxed() { record.entry().boxed_memory() } else { 0 };
                     if record.is_tagged() {
-                        let compression::Savings { plain, stored } = record.entry().savings();
-                        compressed += Compressed { values: (stored > 0).into(), plain, stored };
+                        let compression::Savings { uncompressed, stored } = record.entry().savings();
+                        compressed += Compressed { values: (stored > 0).into(), uncompressed, stored };
                     }
                 });
                 blocks.extend(own_blocks.into_iter().map(|block| (block.start, block.len(), block.len())));

@@ -543,7 +543,7 @@ impl Keyspace {
         offset: usize,
         bytes: &[u8],
     ) -> usize {
-        let record = self.make_plain(db, key.place, record);
+        let record = self.make_uncompressed(db, key.place, record);
         let string = record.entry().string();
         let (old, end) = (string.bytes.len(), offset + bytes.len());
         let len = old.max(end);
@@ -701,7 +701,7 @@ impl Keyspace {
         let (Some(first), Some(Some(database))) = (cursor.slot(), self.databases.get(usize::from(db))) else {
             return end;
         };
-        // A scan may show all values, so it keeps the plain bytes of one at a time.
+        // A scan may show all values, so it keeps the uncompressed bytes of one at a time.
         let (seed, mut decompressed) = (self.setup.hash_seed, Decompressed::new(self.memory.node()));
         let (mut seen, mut prefix) = (0, cursor.prefix());
         let mut from = first.get().max(slots.start);

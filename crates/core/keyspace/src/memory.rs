@@ -124,7 +124,7 @@ pub(crate) struct Memory {
     pub(crate) sparse: Option<IsSparse>,
     /// What this core has compressed, less what it has freed of that.
     pub(crate) compressed: Compressed,
-    /// The plain bytes of the compressed values that are being read.
+    /// The uncompressed bytes of the compressed values that are being read.
     pub(crate) decompressed: Decompressed,
 }
 
@@ -157,7 +157,7 @@ fn large_layout(size: usize) -> Layout {
 fn take_chunk(spare: &mut Option<Chunk>, is_small: bool) -> (Chunk, bool) {
     match spare.take_if(|_| !is_small) {
         Some(chunk) => (chunk, true),
-        None => (Chunk::plain(), false),
+        None => (Chunk::ordinary(), false),
     }
 }
 
@@ -369,9 +369,10 @@ impl Memory {
 
     /// Adds a value with these compressed bytes to the counts, or takes it out if `sign` is negative.
     pub(crate) fn count_compressed(&mut self, savings: Savings, sign: i64) {
-        let Compressed { values, plain, stored } = &mut self.compressed;
+        let Compressed { values, uncompressed, stored } = &mut self.compressed;
         *values += sign * i64::from(savings.stored > 0);
-        (*plain, *stored) = (*plain + sign * savings.plain, *stored + sign * savings.stored);
+        (*uncompressed, *stored) =
+            (*uncompressed + sign * savings.uncompressed, *stored + sign * savings.stored);
     }
 
     /// Notes that a record gives up the buffer of its string.
@@ -615,7 +616,7 @@ mod tests {
         };
         assert_eq!(requests_until(&mut memory, 2), 0, "a small keyspace stays in small pages");
         assert_eq!(requests_until(&mut memory, 6), 1, "the chunk is late");
-        memory.supply(Chunk::plain());
+        memory.supply(Chunk::ordinary());
         assert_eq!(requests_until(&mut memory, 7), 0, "the spare chunk is taken");
         assert_eq!(requests_until(&mut memory, 8), 1);
     }

@@ -47,7 +47,7 @@ pub(crate) use tag::{Header, Tag};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Record(NonNull<u8>);
 
-// SAFETY: a record is plain memory that one core at a time refers to (rule R11).
+// SAFETY: a record is ordinary memory that one core at a time refers to (rule R11).
 unsafe impl Send for Record {}
 
 /// A record that is in no table, with the right to free it.
@@ -489,7 +489,7 @@ impl Record {
         }
     }
 
-    /// Returns the value of this record's type and form that has these plain bytes.
+    /// Returns the value of this record's type and form that has these uncompressed bytes.
     #[inline]
     pub(crate) fn read_bytes(self, bytes: &[u8]) -> ValueRef<'_> {
         match self.value_type() {
@@ -508,7 +508,7 @@ impl Record {
             Some(Boxed::Buffer(_)) => unreachable!("strings are not lent"),
             None => {
                 let mut bytes = std::mem::take(scratch);
-                self.read_plain(&memory.node().learner().shelf, &mut bytes);
+                self.read_uncompressed(&memory.node().learner().shelf, &mut bytes);
                 Parts::Compact(self.compact_form(), bytes)
             }
         }
@@ -710,7 +710,7 @@ impl Record {
         match self.take_box(value_type, memory) {
             Some(Boxed::Buffer(buffer)) => return OwnedValue::Shared(buffer, self.string_form()),
             Some(Boxed::Large(large)) => return OwnedValue::Large(large),
-            None => self.read_plain(&memory.node().learner().shelf, &mut bytes),
+            None => self.read_uncompressed(&memory.node().learner().shelf, &mut bytes),
         }
         match value_type {
             ValueType::String if bytes.len() > INLINE_MAX => {
@@ -823,7 +823,7 @@ impl<'a> Entry<'a> {
         &self.stored()[self.record.tag_len()..]
     }
 
-    /// Returns the plain bytes of a value that lies in the record.
+    /// Returns the uncompressed bytes of a value that lies in the record.
     #[inline]
     fn inline(self) -> &'a [u8] {
         match self.record.is_tagged() {

@@ -145,7 +145,7 @@ impl Keyspace {
     /// Takes the value out of a record, which then has to be freed or overwritten without a look at its value. The labels
     /// stay in the index: if the record's table was removed, they are those of a newer key.
     pub(crate) fn take_key(&mut self, db: u16, place: Place, record: Record) -> RemovedKey {
-        let (expiry, clock, memory) = (record.expiry(), record.clock(), record.entry().plain_memory());
+        let (expiry, clock, memory) = (record.expiry(), record.clock(), record.entry().uncompressed_memory());
         let (key, value) = (record.key().to_vec(), Arc::new(record.take_value(self.memory.of(place.slot))));
         RemovedKey { db, place, key, value, expiry, clock, memory }
     }

@@ -44,7 +44,7 @@ fn assert_untouched(node: &mut Node, keys: [&str; 2]) {
 }
 
 #[test]
-fn a_plain_command_is_refused_on_either_core() {
+fn a_ordinary_command_is_refused_on_either_core() {
     let (mut node, here, there) = node();
     let refused = forbid(&mut node, Some("incr"));
     for key in [&here, &there] {

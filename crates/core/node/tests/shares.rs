@@ -185,7 +185,7 @@ fn a_short_write_stays_behind_a_large_one_whose_client_has_closed() {
 }
 
 #[test]
-fn a_plain_write_runs_while_loans_fill_every_turn() {
+fn a_ordinary_write_runs_while_loans_fill_every_turn() {
     let mut node = Node::new(2);
     node.cores.iter_mut().for_each(|core| core.want_log(true));
     // A read passes a full turn, and its loan covers the write behind it.

@@ -37,14 +37,14 @@ fn a_cursor_of_scan_means_the_same_in_a_script_and_in_a_transaction() {
     (0..300).for_each(|number| drop(node.ask(0, &["SET", &format!("key:{number}"), "v"])));
     for cursor in ["0".to_owned(), (5000 << 17 | 1).to_string(), (16_300 << 17 | 1).to_string()] {
         let words = ["SCAN", &cursor, "COUNT", "150"];
-        let plain = node.ask(1, &words);
+        let ordinary = node.ask(1, &words);
         assert_eq!(
             node.ask(1, &[&["EVAL", "return redis.call(unpack(ARGV))", "0"], &words[..]].concat()),
-            plain
+            ordinary
         );
         node.ask(1, &["MULTI"]);
         node.ask(1, &words);
-        assert_eq!(node.ask(1, &["EXEC"]), format!("*1\r\n{plain}"));
+        assert_eq!(node.ask(1, &["EXEC"]), format!("*1\r\n{ordinary}"));
     }
 }
 

@@ -63,7 +63,7 @@ pub fn may_keep_state(
     let check = || {
         let mut lasting = Lasting {
             lua,
-            known: HashMap::from([(log.to_pointer(), Value::Plain)]),
+            known: HashMap::from([(log.to_pointer(), Value::Ordinary)]),
             tables: Vec::new(),
             unchecked: lua.create_table()?,
             budget: Budget(MOST_WORK),
@@ -95,9 +95,9 @@ impl Lasting<'_> {
     fn add(&mut self, value: mlua::Value, depth: u8) -> Checked<Value> {
         let address = value.to_pointer();
         let added = match value {
-            _ if is_scalar(&value) => return Ok(Value::Plain),
+            _ if is_scalar(&value) => return Ok(Value::Ordinary),
             _ if self.known.contains_key(&address) => return Ok(self.known[&address]),
-            mlua::Value::Function(function) => self.unchecked.raw_push(function).map(|()| Value::Plain)?,
+            mlua::Value::Function(function) => self.unchecked.raw_push(function).map(|()| Value::Ordinary)?,
             mlua::Value::Table(table) if depth < DEEPEST => self.add_table(&table, depth)?,
             _ => return Err(MayKeepState),
         };

@@ -322,8 +322,8 @@ fn deep_values_and_long_patterns_end_in_errors() {
     }
     // Only the depth of the search counts, not the length of the pattern.
     assert_eq!(run(&mut scripting, "return string.find('x', string.rep('a?', 1e5))"), ":1\r\n");
-    let plain = "local s = string.rep('a.', 20000) return string.find(s..'b', s, 1, true)";
-    assert_eq!(run(&mut scripting, plain), ":1\r\n");
+    let ordinary = "local s = string.rep('a.', 20000) return string.find(s..'b', s, 1, true)";
+    assert_eq!(run(&mut scripting, ordinary), ":1\r\n");
 }
 
 #[test]

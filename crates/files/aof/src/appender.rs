@@ -59,7 +59,7 @@ pub struct Batch {
 
 impl Batch {
     /// Returns whether the batch only adds frames to a complete AOF, and nobody has asked for its fsync.
-    pub fn is_plain(&self) -> bool {
+    pub fn is_simple(&self) -> bool {
         let has_only_frames = self.records.iter().all(|record| matches!(record, Record::Body(..)));
         has_only_frames && self.covered.is_complete && !self.tells_of_sync
     }

@@ -215,7 +215,7 @@ impl Reader {
                     }
                     return Ok(Some(Next::Rdb(range, is_over.then_some(self.at))));
                 }
-                State::Records if rest[0] == b'*' => return self.plain_units(),
+                State::Records if rest[0] == b'*' => return self.simple_units(),
                 State::Records if rest[0] == b'#' => {
                     let Some(length) = comment(rest)? else { return Ok(None) };
                     if let Some(history) = self.comment_line(length)? {
@@ -237,7 +237,7 @@ impl Reader {
     }
 
     /// Takes the units at the front that no frame protects.
-    fn plain_units(&mut self) -> Result<Option<Next>, Found> {
+    fn simple_units(&mut self) -> Result<Option<Next>, Found> {
         let walked = self.units.advance(&self.buffer[self.front..]);
         if self.units.end() > 0 {
             self.is_ours = false;

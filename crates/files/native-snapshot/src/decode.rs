@@ -124,7 +124,7 @@ impl Decoder {
                         Listpack::validate(bytes).ok_or(WrongValue::Listpack)?;
                         list.push_packed_node(bytes.to_vec());
                     }
-                    ArchivedKind::Element if !bytes.is_empty() => list.push_plain_node(bytes.to_vec()),
+                    ArchivedKind::Element if !bytes.is_empty() => list.push_unpacked_node(bytes.to_vec()),
                     _ => return Err(Corrupt::Columns),
                 }
                 if limits.compresses_lists {

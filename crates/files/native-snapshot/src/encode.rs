@@ -114,7 +114,7 @@ impl Sink for Step<'_> {
     fn list_node(&mut self, node: NodeRef<'_>) {
         let (kind, bytes) = match node {
             NodeRef::Packed(pack) => (Kind::Pack, pack.bytes()),
-            NodeRef::Plain(element) => (Kind::Element, element),
+            NodeRef::Unpacked(element) => (Kind::Element, element),
         };
         self.frame.kind(kind);
         self.frame.text(bytes);

@@ -33,7 +33,7 @@ use crate::decode_string::LongString;
 use crate::decode_template::TemplateDecoder;
 use crate::module::ModuleDecoder;
 use crate::read::Reader;
-use crate::value::{NODE_LISTPACK, NODE_PLAIN, Value, kind};
+use crate::value::{NODE_LISTPACK, NODE_UNPACKED, Value, kind};
 use crate::ziplist;
 use crate::{Corrupt, Lack, Limits};
 use datatypes::intset::Intset;
@@ -256,12 +256,12 @@ pub(crate) fn not_zero(count: u64) -> Result<u64, Corrupt> {
 /// Reads a node of a list in the form that Redis uses since 7.0.
 fn node(input: &mut Reader<'_>, list: &mut Quicklist) -> Result<(), Corrupt> {
     match input.length()? {
-        NODE_PLAIN => {
+        NODE_UNPACKED => {
             let element = input.string()?;
             if element.is_empty() {
-                return Err(Corrupt::Container(NODE_PLAIN));
+                return Err(Corrupt::Container(NODE_UNPACKED));
             }
-            list.push_plain_node(element.into_owned());
+            list.push_unpacked_node(element.into_owned());
         }
         NODE_LISTPACK => {
             let bytes = input.listpack()?;

@@ -1,7 +1,7 @@
 //! Reading a hash, whose fields may have expiry times.
 //!
 //! ```text
-//!     plain            n  { field value }*                         or a blob of the same
+//!     simple            n  { field value }*                         or a blob of the same
 //!     expiring         earliest 8  n  { t field value }*           expires at earliest + t - 1, or never if t is 0
 //!     expiring, blob   earliest 8  listpack of field, value, time  never expires if the time is 0
 //!     drafts           the same without the earliest; t is the time
@@ -33,7 +33,7 @@ pub(crate) struct HashDecoder {
 #[derive(Clone, Copy)]
 enum Times {
     Absent,
-    Plain,
+    Simple,
     /// The time stands behind the value.
     Behind,
     /// The time since this earliest time, plus one.
@@ -45,7 +45,7 @@ impl HashDecoder {
     pub(crate) fn start(kind: u8, input: &mut Reader<'_>) -> Result<HashDecoder, Corrupt> {
         let times = match kind {
             kind::HASH_EXPIRING => Times::SinceEarliest(earliest(input)?),
-            kind::HASH_EXPIRING_DRAFT => Times::Plain,
+            kind::HASH_EXPIRING_DRAFT => Times::Simple,
             kind::HASH_OF_VALKEY => Times::Behind,
             _ => Times::Absent,
         };
@@ -79,7 +79,7 @@ impl Times {
     fn read(self, input: &mut Reader<'_>) -> Result<Option<u64>, Corrupt> {
         let time = match self {
             Times::Absent | Times::Behind => return Ok(None),
-            Times::Plain => Some(input.length()?).filter(|&time| time != 0),
+            Times::Simple => Some(input.length()?).filter(|&time| time != 0),
             Times::SinceEarliest(earliest) => match input.length()?.checked_sub(1) {
                 None => None,
                 Some(more) => {

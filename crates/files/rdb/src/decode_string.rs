@@ -34,7 +34,7 @@ impl LongString {
     pub(crate) fn start(input: &mut Reader<'_>) -> Result<Option<LongString>, Corrupt> {
         let at = input.position();
         let (left, length, is_compressed) = match input.string_form()? {
-            StringForm::Plain(length) => (length, length, false),
+            StringForm::Uncompressed(length) => (length, length, false),
             StringForm::Compressed(left, length) => (left, length, true),
             StringForm::Integer(_) => (0, 0, false),
         };

@@ -17,7 +17,7 @@ use crate::dump::COMMON_VERSION;
 use crate::encode_hash::{self, Times};
 use crate::encode_stream;
 use crate::module::{ModulePart, tag};
-use crate::value::{NODE_LISTPACK, NODE_PLAIN, ValueRef, kind};
+use crate::value::{NODE_LISTPACK, NODE_UNPACKED, ValueRef, kind};
 use crate::walk::{Sink, StreamPart, Walk};
 use crate::write::{self, Until, Writer};
 use datatypes::hash::HashRef;
@@ -185,7 +185,7 @@ impl Sink for Step<'_> {
 
     fn list_node(&mut self, node: NodeRef<'_>) {
         let (container, bytes) = match node {
-            NodeRef::Plain(element) => (NODE_PLAIN, element),
+            NodeRef::Unpacked(element) => (NODE_UNPACKED, element),
             NodeRef::Packed(pack) => (NODE_LISTPACK, pack.bytes()),
         };
         write::length(container, self.into);

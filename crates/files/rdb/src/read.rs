@@ -33,7 +33,7 @@ pub struct Reader<'a> {
 /// The form of a string, which its prefix tells.
 pub(crate) enum StringForm {
     /// This many bytes, unchanged.
-    Plain(usize),
+    Uncompressed(usize),
     /// The text of an integer, which has this many bytes.
     Integer(usize),
     /// This many compressed bytes, and how many they give.
@@ -123,7 +123,7 @@ impl<'a> Reader<'a> {
     /// Reads a string. It is borrowed if the input has it unchanged.
     pub fn string(&mut self) -> Result<Cow<'a, [u8]>, Corrupt> {
         let number = match self.string_form()? {
-            StringForm::Plain(length) => return self.take(length).map(Cow::Borrowed),
+            StringForm::Uncompressed(length) => return self.take(length).map(Cow::Borrowed),
             StringForm::Integer(1) => i64::from(i8::from_le_bytes(self.array()?)),
             StringForm::Integer(2) => i64::from(i16::from_le_bytes(self.array()?)),
             StringForm::Integer(_) => i64::from(i32::from_le_bytes(self.array()?)),
@@ -148,7 +148,7 @@ impl<'a> Reader<'a> {
     /// Reads the prefix of a string.
     pub(crate) fn string_form(&mut self) -> Result<StringForm, Corrupt> {
         Ok(match self.prefix()? {
-            Prefix::Length(length) => StringForm::Plain(self.string_length(length)?),
+            Prefix::Length(length) => StringForm::Uncompressed(self.string_length(length)?),
             Prefix::Special(kind @ 0..=2) => StringForm::Integer(1 << kind),
             Prefix::Special(3) => {
                 let (compressed, length) = (self.length()?, self.length()?);

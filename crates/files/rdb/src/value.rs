@@ -202,6 +202,6 @@ pub mod kind {
 }
 
 /// The number of a list's node that is a single element.
-pub(crate) const NODE_PLAIN: u64 = 1;
+pub(crate) const NODE_UNPACKED: u64 = 1;
 /// The number of a list's node that is a listpack.
 pub(crate) const NODE_LISTPACK: u64 = 2;

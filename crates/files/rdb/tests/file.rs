@@ -180,9 +180,10 @@ proptest! {
 /// refused.
 #[test]
 fn long_strings_go_and_come_in_pieces() {
-    let plain: Vec<u8> = (0..3_000_000u32).map(|i| (i.wrapping_mul(0x9e37_79b9) >> 13) as u8).collect();
+    let uncompressed: Vec<u8> =
+        (0..3_000_000u32).map(|i| (i.wrapping_mul(0x9e37_79b9) >> 13) as u8).collect();
     let repeated = b"again and ".repeat(300_000);
-    for (text, budget) in [(&plain, 50_000), (&repeated, 50_000), (&repeated, usize::MAX)] {
+    for (text, budget) in [(&uncompressed, 50_000), (&repeated, 50_000), (&repeated, usize::MAX)] {
         let (mut file, mut writer) = (b"REDIS0010".to_vec(), EntryWriter::new(10));
         let value = Value::String(text.clone());
         writer.begin(0, b"k", None, Usage::Unknown, value.as_ref(), &mut file);

@@ -128,9 +128,9 @@ fn the_expiry_of_fields_is_written_for_valkey_or_left_out() {
     let for_valkey = dumped(Dump::new(FIRST_VALKEY_VERSION), &hash);
     assert_eq!((for_valkey[0], rdb::dump::version(&for_valkey)), (body[0], Some(FIRST_VALKEY_VERSION)));
     assert_eq!(contents(checked(&for_valkey).as_ref()), contents(hash.as_ref()));
-    let plain = checked(&dumped(Dump::new(11).without_field_expiry(), &hash));
+    let uncompressed = checked(&dumped(Dump::new(11).without_field_expiry(), &hash));
     let expected = checked(&sealed(11, &[&bytes("04 02 0161 0131 0162 0132")]));
-    assert_eq!(contents(plain.as_ref()), contents(expected.as_ref()));
+    assert_eq!(contents(uncompressed.as_ref()), contents(expected.as_ref()));
 }
 
 #[test]
@@ -154,9 +154,9 @@ fn lists_and_streams_are_the_same_if_they_are_compressed_while_they_load() {
     let (version, stream) = newer::values().swap_remove(0);
     let compressing = Limits { compresses_lists: true, compresses_streams: true, ..limits() };
     for payload in [list, sealed(version, &[&stream])] {
-        let [plain, compressed] =
+        let [uncompressed, compressed] =
             [limits(), compressing].map(|limits| restore(&payload, &limits).expect("a value"));
-        assert_eq!(dumped(Dump::new(11), &compressed), dumped(Dump::new(11), &plain));
+        assert_eq!(dumped(Dump::new(11), &compressed), dumped(Dump::new(11), &uncompressed));
     }
 }
 
@@ -280,10 +280,10 @@ fn a_payload_of_functions_has_nothing_else() {
 fn a_zipmap_with_a_long_value_becomes_a_table() {
     let zipmap = [&b"\x01\x01f\xc8\x00"[..], &[b'v'; 200], b"\xff"].concat();
     let value = checked(&sealed(9, &[&[kind::HASH_ZIPMAP], &string(&zipmap)]));
-    let plain = checked(&sealed(9, &[&[kind::HASH, 1], &string(b"f"), &string(&[b'v'; 200])]));
+    let uncompressed = checked(&sealed(9, &[&[kind::HASH, 1], &string(b"f"), &string(&[b'v'; 200])]));
     assert_eq!(
         (dumped(Dump::new(11), &value)[0], contents(value.as_ref())),
-        (kind::HASH, contents(plain.as_ref()))
+        (kind::HASH, contents(uncompressed.as_ref()))
     );
 }
 

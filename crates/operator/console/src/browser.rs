@@ -135,8 +135,8 @@ impl Place {
 }
 
 fn read_position(text: &[u8]) -> Option<String> {
-    let is_plain = text.len() <= LONGEST_POSITION && text.iter().all(u8::is_ascii_alphanumeric);
-    is_plain.then(|| String::from_utf8_lossy(text).into_owned())
+    let is_simple = text.len() <= LONGEST_POSITION && text.iter().all(u8::is_ascii_alphanumeric);
+    is_simple.then(|| String::from_utf8_lossy(text).into_owned())
 }
 
 impl Search {

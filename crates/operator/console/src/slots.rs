@@ -94,15 +94,16 @@ mod tests {
     #[test]
     fn load_is_the_difference_between_two_looks_at_one_node() {
         let nodes = answering(&["a master - 0", "b master - 1", "c master - 2", "d master - 3"]);
-        let (plain, refusal) = (stats(&[(2, "key-count 4"), (99_999, "key-count 1")]), Err("no".to_string()));
+        let (simple, refusal) =
+            (stats(&[(2, "key-count 4"), (99_999, "key-count 1")]), Err("no".to_string()));
         let mut meter = SlotMeter::default();
         let a = stats(&[(0, "key-count 1 cpu-usec 100"), (1, "key-count 2 cpu-usec 5")]);
         assert_eq!(
-            meter.handle_answers(0, &nodes, &[a, stats(&[]), plain.clone(), refusal.clone()]).load,
+            meter.handle_answers(0, &nodes, &[a, stats(&[]), simple.clone(), refusal.clone()]).load,
             None
         );
         let (a, b) = (stats(&[(0, "key-count 1 cpu-usec 300")]), stats(&[(1, "key-count 2 cpu-usec 900")]));
-        let slots = meter.handle_answers(2000, &nodes, &[a, b, plain, refusal]);
+        let slots = meter.handle_answers(2000, &nodes, &[a, b, simple, refusal]);
         assert_eq!(
             (&slots.keys[..4], &slots.load.expect("a load")[..3]),
             (&[1, 2, 4, 0][..], &[100, 0, 0][..])

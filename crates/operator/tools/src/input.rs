@@ -15,7 +15,7 @@ const COMPRESSED: [(&str, &[u8]); 5] = [
 ];
 
 /// Fails for a URL, a pipe and a compressed file, which would otherwise be reported as missing or damaged.
-pub fn refuse_unless_plain(path: &Path) -> Result<(), String> {
+pub fn refuse_unless_ordinary(path: &Path) -> Result<(), String> {
     const PIPE: &str = "a pipe cannot be used, because the data is read twice: write it to a file first";
     match fs::metadata(path) {
         Err(_) if is_remote(path) => {

@@ -1,4 +1,4 @@
-//! How a tool reaches a node: by plain TCP or by TLS, with the options of redis-cli.
+//! How a tool reaches a node: by unencrypted TCP or by TLS, with the options of redis-cli.
 
 use std::error::Error;
 use std::io::{self, Read, Write};
@@ -32,14 +32,14 @@ pub struct TlsOptions {
     pub insecure: bool,
 }
 
-/// Plain TCP, or TLS with loaded certificates.
+/// Unencrypted TCP, or TLS with loaded certificates.
 #[derive(Clone)]
 pub struct Transport(Option<tls::Connector>);
 
 /// A connection.
 pub enum Stream {
-    /// The connection is plain TCP.
-    Plain(TcpStream),
+    /// The connection is unencrypted TCP.
+    Unencrypted(TcpStream),
     /// The connection has done the handshake of TLS.
     Tls(Box<tls::Stream<TcpStream>>),
 }
@@ -82,7 +82,7 @@ impl Transport {
 
     /// Does the same for a host with several names, of which its certificate needs one.
     pub(crate) fn begin_with_any(&self, socket: TcpStream, names: &[String]) -> io::Result<Stream> {
-        let Some(connector) = &self.0 else { return Ok(Stream::Plain(socket)) };
+        let Some(connector) = &self.0 else { return Ok(Stream::Unencrypted(socket)) };
         match tls::Stream::handshake(socket, connector.connect_to_any(names)?) {
             Ok(stream) => Ok(Stream::Tls(Box::new(stream))),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
@@ -97,7 +97,7 @@ impl Stream {
     /// Returns the socket, for its timeouts.
     pub fn socket(&self) -> &TcpStream {
         match self {
-            Stream::Plain(socket) => socket,
+            Stream::Unencrypted(socket) => socket,
             Stream::Tls(stream) => stream.get_ref(),
         }
     }
@@ -106,7 +106,7 @@ impl Stream {
 impl Read for Stream {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         match self {
-            Stream::Plain(stream) => stream.read(into),
+            Stream::Unencrypted(stream) => stream.read(into),
             Stream::Tls(stream) => stream.read(into),
         }
     }
@@ -115,14 +115,14 @@ impl Read for Stream {
 impl Write for Stream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
-            Stream::Plain(stream) => stream.write(bytes),
+            Stream::Unencrypted(stream) => stream.write(bytes),
             Stream::Tls(stream) => stream.write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match self {
-            Stream::Plain(stream) => stream.flush(),
+            Stream::Unencrypted(stream) => stream.flush(),
             Stream::Tls(stream) => stream.flush(),
         }
     }

@@ -115,31 +115,31 @@ mod tests {
     use super::*;
 
     /// So many processors, each a physical one.
-    fn plain(count: usize, at_a_time: usize) -> Processors {
+    fn ordinary(count: usize, at_a_time: usize) -> Processors {
         Processors::new((0..count).collect(), at_a_time, |cpu| cpu.to_string())
     }
 
     #[test]
     fn one_is_left_over_where_there_are_four() {
-        let cores = |count| plain(count, count).best_cores();
+        let cores = |count| ordinary(count, count).best_cores();
         assert_eq!([1, 2, 3, 4, 8, 65, 200].map(cores), [1, 2, 3, 3, 7, 64, 64]);
     }
 
     #[test]
     fn a_quota_counts_as_fewer_processors() {
-        let cores = |quota| plain(64, quota).best_cores();
+        let cores = |quota| ordinary(64, quota).best_cores();
         assert_eq!([1, 2, 3, 4, 8].map(cores), [1, 2, 3, 3, 7]);
-        assert_eq!(plain(64, 2).to_string(), "64 processors with a CPU quota of 2");
-        assert_eq!(plain(1, 1).to_string(), "1 processor");
+        assert_eq!(ordinary(64, 2).to_string(), "64 processors with a CPU quota of 2");
+        assert_eq!(ordinary(1, 1).to_string(), "1 processor");
     }
 
     #[test]
     fn cores_are_pinned_where_the_node_takes_all_processors() {
-        assert_eq!(plain(4, 4).to_pin(3), [0, 1, 2]);
-        assert_eq!(plain(4, 4).to_pin(9), [0, 1, 2, 3]);
-        assert_eq!(plain(1, 1).to_pin(1), [0]);
-        assert_eq!(plain(4, 4).to_pin(2), [0_usize; 0], "another node may have the other two");
-        assert_eq!(plain(4, 2).to_pin(2), [0_usize; 0], "other containers run on the same four");
+        assert_eq!(ordinary(4, 4).to_pin(3), [0, 1, 2]);
+        assert_eq!(ordinary(4, 4).to_pin(9), [0, 1, 2, 3]);
+        assert_eq!(ordinary(1, 1).to_pin(1), [0]);
+        assert_eq!(ordinary(4, 4).to_pin(2), [0_usize; 0], "another node may have the other two");
+        assert_eq!(ordinary(4, 2).to_pin(2), [0_usize; 0], "other containers run on the same four");
     }
 
     #[test]

@@ -32,7 +32,7 @@ const CORE_PORT_OFFSET: u16 = 11_000;
 #[derive(Clone, Debug, Default)]
 pub struct Addresses {
     /// Those with `port`.
-    pub plain: Vec<SocketAddr>,
+    pub unencrypted: Vec<SocketAddr>,
     /// Those with `tls-port`.
     pub tls: Vec<SocketAddr>,
     /// Those with `plain-port` or `tls-plain-port`.
@@ -54,21 +54,21 @@ impl Addresses {
             }
             _ => addresses(config.bind(), port, ours, patience).map_err(|why| (name, port, why)),
         };
-        let (plain, tls) = (find("tcp", config.port())?, find("tls", config.tls_port())?);
+        let (unencrypted, tls) = (find("tcp", config.port())?, find("tls", config.tls_port())?);
         let standalone =
             [find("plain", config.plain_port())?, find("tls-plain", config.tls_plain_port())?].concat();
-        Ok(Addresses { plain, tls, standalone })
+        Ok(Addresses { unencrypted, tls, standalone })
     }
 
     /// Returns all of them.
     pub fn all(&self) -> Vec<SocketAddr> {
-        [&self.plain[..], &self.tls, &self.standalone].concat()
+        [&self.unencrypted[..], &self.tls, &self.standalone].concat()
     }
 
     /// Returns the addresses with a core's own port: that port at all IPs of the shared port of its kind.
     fn of_core(&self, ports: &CorePorts, core: u8) -> Vec<SocketAddr> {
         let Some(port) = ports.of(core) else { return Vec::new() };
-        let shared = if ports.have_tls() { &self.tls } else { &self.plain };
+        let shared = if ports.have_tls() { &self.tls } else { &self.unencrypted };
         shared.iter().map(|address| SocketAddr::new(address.ip(), port)).collect()
     }
 }

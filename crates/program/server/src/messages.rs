@@ -151,7 +151,7 @@ pub enum ToHub {
         /// The TLS session, if the replica came by TLS. Its handshake is done, it has taken all bytes that the core has
         /// received, and it may have output.
         tls: Option<tls::Session>,
-        /// Plain text that the core has received and not read.
+        /// Cleartext that the core has received and not read.
         received: Vec<u8>,
     },
     /// The configuration has changed.

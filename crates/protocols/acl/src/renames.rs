@@ -18,7 +18,7 @@ pub enum RenameError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Name {
     /// What it means without renames.
-    Plain,
+    Ordinary,
     /// Nothing: its command has another name, or none.
     Hidden,
     /// The command with this original name.
@@ -44,8 +44,10 @@ impl Renames {
     /// Renames the command that is called `from` so far. An empty name turns it off.
     pub fn rename(&mut self, from: &[u8], to: &[u8], catalog: &Catalog) -> Result<(), RenameError> {
         let command = |name: &[u8]| match self.meaning(name) {
-            Name::Plain if !name.contains(&b'|') => catalog.find(name).map(|index| catalog.entry(index).name),
-            Name::Plain | Name::Hidden => None,
+            Name::Ordinary if !name.contains(&b'|') => {
+                catalog.find(name).map(|index| catalog.entry(index).name)
+            }
+            Name::Ordinary | Name::Hidden => None,
             Name::Of(original) => Some(original),
         };
         let original = command(from).ok_or(RenameError::NoSuchCommand)?;
@@ -62,13 +64,13 @@ impl Renames {
     #[inline]
     pub fn meaning(&self, name: &[u8]) -> Name {
         if self.filter & bit(name) == 0 {
-            return Name::Plain;
+            return Name::Ordinary;
         }
         let is = |known: &[u8]| name.eq_ignore_ascii_case(known);
         match self.commands.iter().find(|(_, new)| new.as_deref().is_some_and(is)) {
             Some((original, _)) => Name::Of(original),
             None if self.commands.iter().any(|(original, _)| is(original.as_bytes())) => Name::Hidden,
-            None => Name::Plain,
+            None => Name::Ordinary,
         }
     }
 

@@ -9,7 +9,7 @@ use syntax::glob;
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Pattern {
     text: Vec<u8>,
-    /// Whether it is plain text with a `*` at the end, as most are.
+    /// Whether it is literal text with a `*` at the end, as most are.
     is_prefix: bool,
 }
 
@@ -18,8 +18,9 @@ impl Pattern {
         if has_spaces(text) {
             return Err(Problem::Syntax);
         }
-        let is_plain = |start: &[u8]| !start.is_empty() && !start.iter().any(|byte| b"*?[\\".contains(byte));
-        Ok(Pattern { text: text.to_vec(), is_prefix: text.strip_suffix(b"*").is_some_and(is_plain) })
+        let is_literal =
+            |start: &[u8]| !start.is_empty() && !start.iter().any(|byte| b"*?[\\".contains(byte));
+        Ok(Pattern { text: text.to_vec(), is_prefix: text.strip_suffix(b"*").is_some_and(is_literal) })
     }
 
     #[inline]

@@ -35,11 +35,11 @@ fn odd_rules_survive_a_file() {
 
 #[test]
 fn a_file_is_read_as_people_save_it() {
-    let plain = read_file("f", b"user a on ~x +get\n", context()).expect("valid");
+    let ordinary = read_file("f", b"user a on ~x +get\n", context()).expect("valid");
     for saved in
         [&b"\xef\xbb\xbf# users\r\n\r\n  user a on  ~x +get \r\n"[..], b"# users\ruser a on ~x +get\r"]
     {
-        assert_eq!(read_file("f", saved, context()).as_ref(), Ok(&plain));
+        assert_eq!(read_file("f", saved, context()).as_ref(), Ok(&ordinary));
     }
     let wide: Vec<u8> = "# users\ruser a".encode_utf16().flat_map(u16::to_le_bytes).collect();
     assert!(read_file("f", &wide, context()).expect_err("UTF-16").to_string().contains("UTF-16"));

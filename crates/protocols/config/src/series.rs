@@ -24,7 +24,7 @@ pub struct Defaults {
     /// `ts-chunk-size-bytes`, rounded down to a multiple of 8.
     pub chunk_size: u32,
     /// Whether `ts-encoding` is `uncompressed`.
-    pub is_plain: bool,
+    pub is_uncompressed: bool,
     /// `ts-ignore-max-time-diff`
     pub ignored_time: u64,
     /// `ts-ignore-max-val-diff`
@@ -83,7 +83,7 @@ impl Config {
             retention: self.number(Id::TsRetentionPolicy) as u64,
             policy: DUPLICATE_POLICIES[self.choice(Id::TsDuplicatePolicy) as usize].0,
             chunk_size: self.number(Id::TsChunkSizeBytes) as u32 / 8 * 8,
-            is_plain: self.choice(Id::TsEncoding) == 1,
+            is_uncompressed: self.choice(Id::TsEncoding) == 1,
             ignored_time: self.number(Id::TsIgnoreMaxTimeDiff) as u64,
             ignored_value: self.text(Id::TsIgnoreMaxValDiff).and_then(difference).unwrap_or(0.0),
         }

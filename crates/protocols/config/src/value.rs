@@ -396,7 +396,7 @@ fn parse_special(special: Special, args: &[&[u8]], current: &Value, adding: bool
             bad("Too many bind addresses specified.")
         }
         // No socket could listen on such an address, and it could not be read back from a file.
-        Special::Bind | Special::AdminBind if !args.iter().all(|arg| is_plain(arg)) => {
+        Special::Bind | Special::AdminBind if !args.iter().all(|arg| is_simple(arg)) => {
             bad("Invalid bind address.")
         }
         Special::AdminHosts if args.len() > MOST_ADDRESSES => {
@@ -434,7 +434,7 @@ fn is_host_pattern(text: &[u8]) -> bool {
 }
 
 /// Returns whether a text has neither spaces nor quotes.
-fn is_plain(arg: &[u8]) -> bool {
+fn is_simple(arg: &[u8]) -> bool {
     !arg.iter().any(|byte| crate::arguments::is_space(*byte) || matches!(byte, b'"' | b'\''))
 }
 
@@ -641,12 +641,12 @@ fn join<T: ToString>(parts: impl Iterator<Item = T>) -> Vec<u8> {
 /// Reads an integer as the protocol writes it: no sign except `-`, no leading zeros and no spaces.
 fn strict_integer(arg: &[u8]) -> Option<i64> {
     let digits = arg.strip_prefix(b"-").unwrap_or(arg);
-    let plain = match digits {
+    let simple = match digits {
         b"0" => arg == b"0",
         [b'1'..=b'9', rest @ ..] => rest.iter().all(u8::is_ascii_digit),
         _ => false,
     };
-    plain.then_some(())?;
+    simple.then_some(())?;
     std::str::from_utf8(arg).ok()?.parse().ok()
 }
 

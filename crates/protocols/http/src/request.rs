@@ -192,7 +192,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_is_no_plain_read_is_refused() {
+    fn what_is_no_simple_read_is_refused() {
         for (bytes, status) in [
             (&b"POST / HTTP/1.1\r\nHost: h\r\n\r\n"[..], Status::MethodNotAllowed),
             (b"GET http://other/ HTTP/1.1\r\nHost: h\r\n\r\n", Status::BadRequest),

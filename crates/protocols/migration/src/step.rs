@@ -93,7 +93,7 @@ impl Step {
     /// Reads a whole CLUSTER SYNCSLOTS.
     pub fn parse(args: Args<'_>) -> Result<Step, StepError> {
         let word = args.try_get(2).ok_or(StepError::Syntax)?;
-        let plain = [
+        let simple = [
             Step::Ack,
             Step::SnapshotEof,
             Step::RequestPause,
@@ -105,7 +105,7 @@ impl Step {
             b"establish" => parse_establish(args),
             b"finish" => parse_finish(args),
             b"capa" => Ok(Step::Capa(args.from(3).iter().map(text).collect())),
-            _ => plain
+            _ => simple
                 .into_iter()
                 .find(|step| word.eq_ignore_ascii_case(step.word().as_bytes()))
                 .ok_or(StepError::Syntax),

@@ -11,7 +11,7 @@
 //!     records   length (u16, big-endian), ciphertext, tag <--> records
 //! ```
 //!
-//! 1. A session gives out no plain text, and takes none, before it is established.
+//! 1. A session gives out no cleartext, and takes none, before it is established.
 //! 2. A hello can be recorded and sent again. So the responder is established only by the proof, whose key depends on
 //!    the responder's own ephemeral key.
 //! 3. Each direction has its own key and counts its records. A record that is changed, repeated, left out or sent back

@@ -9,8 +9,8 @@ const TAG: usize = 16;
 const GREETING: usize = MARK.len() + 32 + TAG;
 /// Bytes of the length before a record.
 const LENGTH: usize = 2;
-/// The most plain text in one record. Noise allows messages of 65535 bytes.
-const MOST_PLAIN: usize = u16::MAX as usize - TAG;
+/// The most cleartext in one record. Noise allows messages of 65535 bytes.
+const MOST_CLEARTEXT: usize = u16::MAX as usize - TAG;
 
 /// One side of a connection.
 pub struct Session {
@@ -62,23 +62,23 @@ impl Session {
         }
     }
 
-    /// Takes bytes of the other side, and appends the plain text of all records that they complete to `plain`. After an
+    /// Takes bytes of the other side, and appends the cleartext of all records that they complete to `cleartext`. After an
     /// error the session is of no use, but its output may have a refusal for the other side.
-    pub fn handle_bytes(&mut self, mut bytes: &[u8], plain: &mut Vec<u8>) -> Result<(), Error> {
+    pub fn handle_bytes(&mut self, mut bytes: &[u8], cleartext: &mut Vec<u8>) -> Result<(), Error> {
         while !bytes.is_empty() {
             let (more, rest) = bytes.split_at(bytes.len().min(self.wanted() - self.input.len()));
             self.input.extend_from_slice(more);
             bytes = rest;
             let state = std::mem::replace(&mut self.state, State::Failed);
-            self.state = self.advance(state, plain)?;
+            self.state = self.advance(state, cleartext)?;
         }
         Ok(())
     }
 
-    /// Encrypts plain text into the output. Fails unless the session is established.
-    pub fn send(&mut self, plain: &[u8]) -> Result<(), Error> {
+    /// Encrypts cleartext into the output. Fails unless the session is established.
+    pub fn send(&mut self, cleartext: &[u8]) -> Result<(), Error> {
         let State::Established(transport) = &mut self.state else { return Err(Error::NotEstablished) };
-        plain.chunks(MOST_PLAIN).try_for_each(|piece| seal(transport, piece, &mut self.output))
+        cleartext.chunks(MOST_CLEARTEXT).try_for_each(|piece| seal(transport, piece, &mut self.output))
     }
 
     /// Returns the bytes that have to be sent to the other side.
@@ -100,7 +100,7 @@ impl Session {
     }
 
     /// Handles the input if it is a whole message, and returns the next state.
-    fn advance(&mut self, state: State, plain: &mut Vec<u8>) -> Result<State, Error> {
+    fn advance(&mut self, state: State, cleartext: &mut Vec<u8>) -> Result<State, Error> {
         let has_mark = self.input.iter().zip(MARK).all(|(&byte, expected)| byte == expected);
         let next = match state {
             State::Failed => {
@@ -115,14 +115,14 @@ impl Session {
             State::AwaitsAnswer(handshake) if self.input.len() == GREETING => self.prove(*handshake)?,
             State::AwaitsProof(mut transport) if self.input.len() == LENGTH + TAG => {
                 let record = whole_record(&self.input).ok_or(Error::NoProof)?;
-                open(&mut transport, record, plain).map_err(|_| Error::NoProof)?;
+                open(&mut transport, record, cleartext).map_err(|_| Error::NoProof)?;
                 State::Established(transport)
             }
             State::Established(mut transport) => {
                 let Some(record) = whole_record(&self.input) else {
                     return Ok(State::Established(transport));
                 };
-                open(&mut transport, record, plain)?;
+                open(&mut transport, record, cleartext)?;
                 State::Established(transport)
             }
             waiting => return Ok(waiting),
@@ -175,22 +175,22 @@ fn whole_record(input: &[u8]) -> Option<&[u8]> {
 }
 
 /// Appends a record to `output`. Fails only when all 2^64 numbers of records are used.
-fn seal(transport: &mut TransportState, plain: &[u8], output: &mut Vec<u8>) -> Result<(), Error> {
-    let (start, length) = (output.len(), plain.len() + TAG);
+fn seal(transport: &mut TransportState, cleartext: &[u8], output: &mut Vec<u8>) -> Result<(), Error> {
+    let (start, length) = (output.len(), cleartext.len() + TAG);
     output.extend_from_slice(&(length as u16).to_be_bytes());
     output.resize(start + LENGTH + length, 0);
-    transport.write_message(plain, &mut output[start + LENGTH..]).map(drop).map_err(|_| {
+    transport.write_message(cleartext, &mut output[start + LENGTH..]).map(drop).map_err(|_| {
         output.truncate(start);
         Error::NotEstablished
     })
 }
 
-/// Appends the plain text of a record to `plain`. Appends nothing if the record is not genuine.
-fn open(transport: &mut TransportState, record: &[u8], plain: &mut Vec<u8>) -> Result<(), Error> {
-    let start = plain.len();
-    plain.resize(start + record.len(), 0);
-    let length = transport.read_message(record, &mut plain[start..]);
-    plain.truncate(start + length.as_ref().map_or(0, |length| *length));
+/// Appends the cleartext of a record to `cleartext`. Appends nothing if the record is not genuine.
+fn open(transport: &mut TransportState, record: &[u8], cleartext: &mut Vec<u8>) -> Result<(), Error> {
+    let start = cleartext.len();
+    cleartext.resize(start + record.len(), 0);
+    let length = transport.read_message(record, &mut cleartext[start..]);
+    cleartext.truncate(start + length.as_ref().map_or(0, |length| *length));
     length.map(drop).map_err(|_| Error::Forged)
 }
 

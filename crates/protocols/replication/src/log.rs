@@ -73,7 +73,7 @@ impl Sealed {
     }
 
     /// Returns whether the batch has nothing but changes: no cut, and nothing that is late.
-    pub fn is_plain(&self) -> bool {
+    pub fn is_simple(&self) -> bool {
         self.late == 0 && self.completes == 0 && self.units.iter().all(|unit| unit.cut.is_none())
     }
 

@@ -157,8 +157,8 @@ impl Merge {
         while let Some(&next) = sealed.units.get(unit) {
             let start = at;
             (unit, at) = (unit + 1, at + next.len);
-            let is_plain = next.commands == 1 && self.db == Some(next.db) && next.last_db == next.db;
-            if is_plain && self.begin.is_none() {
+            let is_simple = next.commands == 1 && self.db == Some(next.db) && next.last_db == next.db;
+            if is_simple && self.begin.is_none() {
                 continue;
             }
             if from < start {

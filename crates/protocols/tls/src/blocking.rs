@@ -6,20 +6,21 @@ use std::io::{self, Read, Write};
 /// The bytes that one step reads or encrypts.
 const STEP: usize = 64 << 10;
 
-/// Reads and writes plain text through a stream that carries TLS.
+/// Reads and writes cleartext through a stream that carries TLS.
 pub struct Stream<S> {
     stream: S,
     session: Session,
     buffer: Box<[u8]>,
-    plain: Vec<u8>,
-    /// How much of `plain` has been read.
+    cleartext: Vec<u8>,
+    /// How much of `cleartext` has been read.
     taken: usize,
 }
 
 impl<S: Read + Write> Stream<S> {
     /// Does the handshake. Fails if the stream fails or ends, or with an [`Error`](crate::Error) inside.
     pub fn handshake(stream: S, session: Session) -> io::Result<Stream<S>> {
-        let mut this = Stream { stream, session, buffer: vec![0; STEP].into(), plain: Vec::new(), taken: 0 };
+        let mut this =
+            Stream { stream, session, buffer: vec![0; STEP].into(), cleartext: Vec::new(), taken: 0 };
         this.send(&[])?;
         while this.session.is_handshaking() {
             if !this.receive()? {
@@ -41,37 +42,37 @@ impl<S: Read + Write> Stream<S> {
             return Ok(false);
         }
         let read = self.stream.read(&mut self.buffer)?;
-        let received = self.session.receive(&self.buffer[..read], &mut self.plain);
+        let received = self.session.receive(&self.buffer[..read], &mut self.cleartext);
         let answered = self.send(&[]);
         received?;
         answered.map(|()| read > 0)
     }
 
-    fn send(&mut self, plain: &[u8]) -> io::Result<()> {
+    fn send(&mut self, cleartext: &[u8]) -> io::Result<()> {
         let mut cipher = Vec::new();
-        self.session.send(plain, &mut cipher);
+        self.session.send(cleartext, &mut cipher);
         self.stream.write_all(&cipher)
     }
 }
 
 impl<S: Read + Write> Read for Stream<S> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        while self.taken == self.plain.len() {
-            self.plain.clear();
+        while self.taken == self.cleartext.len() {
+            self.cleartext.clear();
             self.taken = 0;
             if !self.receive()? {
                 return Ok(0);
             }
         }
-        let read = (&self.plain[self.taken..]).read(into)?;
+        let read = (&self.cleartext[self.taken..]).read(into)?;
         self.taken += read;
         Ok(read)
     }
 }
 
 impl<S: Read + Write> Write for Stream<S> {
-    fn write(&mut self, plain: &[u8]) -> io::Result<usize> {
-        let step = &plain[..plain.len().min(STEP)];
+    fn write(&mut self, cleartext: &[u8]) -> io::Result<usize> {
+        let step = &cleartext[..cleartext.len().min(STEP)];
         self.send(step).map(|()| step.len())
     }
 

@@ -47,7 +47,7 @@ pub enum LoadError {
 #[allow(missing_docs, reason = "the texts say it")]
 pub enum Error {
     #[error("the peer sent plain text instead of TLS")]
-    PlainText,
+    CleartextText,
     #[error("the peer showed no certificate")]
     NoCertificate,
     #[error("the peer's certificate has expired")]

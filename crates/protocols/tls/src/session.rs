@@ -1,7 +1,7 @@
 //! One end of an encrypted connection. The caller moves the bytes.
 //!
 //! ```text
-//!     socket --cipher--> receive --plain--> application --plain--> send --cipher--> socket
+//!     socket --cipher--> receive --cleartext--> application --cleartext--> send --cipher--> socket
 //!                           '-- answers of the handshake, alerts --> flush --cipher--> socket
 //! ```
 //!
@@ -100,11 +100,11 @@ impl Session {
         self.standing.wake_at_end(half, task);
     }
 
-    /// Takes bytes from the socket, and appends the plain text of all records that are whole by now. Fails if the peer is not
+    /// Takes bytes from the socket, and appends the cleartext of all records that are whole by now. Fails if the peer is not
     /// trusted or breaks the protocol.
-    pub fn receive(&mut self, mut cipher: &[u8], plain: &mut Vec<u8>) -> Result<(), Error> {
+    pub fn receive(&mut self, mut cipher: &[u8], cleartext: &mut Vec<u8>) -> Result<(), Error> {
         if self.handshake_bytes == 0 && cipher.first().is_some_and(|first| !FIRST_BYTES.contains(first)) {
-            return Err(Error::PlainText);
+            return Err(Error::CleartextText);
         }
         while !cipher.is_empty() && !self.is_peer_closed {
             let was_handshaking = self.is_handshaking();
@@ -119,17 +119,17 @@ impl Session {
             let mut reader = self.connection.reader();
             while let Ok(chunk @ [_, ..]) = reader.fill_buf() {
                 let length = chunk.len();
-                plain.extend_from_slice(chunk);
+                cleartext.extend_from_slice(chunk);
                 reader.consume(length);
             }
         }
         Ok(())
     }
 
-    /// Encrypts plain text, and appends it behind all other output. Text that is given during the handshake is kept until
+    /// Encrypts cleartext, and appends it behind all other output. Text that is given during the handshake is kept until
     /// that is done.
-    pub fn send(&mut self, plain: &[u8], cipher: &mut Vec<u8>) {
-        self.connection.writer().write_all(plain).expect("the buffer has no limit");
+    pub fn send(&mut self, cleartext: &[u8], cipher: &mut Vec<u8>) {
+        self.connection.writer().write_all(cleartext).expect("the buffer has no limit");
         self.flush(cipher);
     }
 

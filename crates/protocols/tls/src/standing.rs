@@ -5,7 +5,7 @@
 //!      a session that has not looked since
 //!
 //! 1. A term is the time in which one set of contexts is in force. It ends once, and then names the next one.
-//! 2. A session looks whether its term has ended before it gives out plain text. That costs one load.
+//! 2. A session looks whether its term has ended before it gives out cleartext. That costs one load.
 //! 3. The end of a term wakes the tasks that wait for its sessions, so that silent connections look, too.
 
 use crate::trust::Trust;

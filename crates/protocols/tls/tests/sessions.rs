@@ -30,9 +30,9 @@ fn contexts(certificate: &str, ca: &str, version: &str) -> Contexts {
 
 /// Sends a text from one session to the other, in pieces that cut records. Returns what arrives.
 fn carry(from: &mut Session, text: &[u8], to: &mut Session) -> Result<Vec<u8>, Error> {
-    let (mut cipher, mut plain) = (Vec::new(), Vec::new());
+    let (mut cipher, mut cleartext) = (Vec::new(), Vec::new());
     from.send(text, &mut cipher);
-    cipher.chunks(777).try_for_each(|piece| to.receive(piece, &mut plain)).map(|()| plain)
+    cipher.chunks(777).try_for_each(|piece| to.receive(piece, &mut cleartext)).map(|()| cleartext)
 }
 
 /// Does the handshake. Returns the client's session and the server's, or the first error of either.
@@ -117,12 +117,12 @@ fn an_encrypted_key_needs_its_passphrase() {
 fn a_changed_byte_ends_the_session() {
     let node = contexts("version-1.crt", "ca.crt", "TLSv1.3");
     let (mut client, mut server) = connect(&node.outgoing, &node.clients).expect("good certificates");
-    let (mut cipher, mut plain) = (Vec::new(), Vec::new());
+    let (mut cipher, mut cleartext) = (Vec::new(), Vec::new());
     client.send(b"PING\r\n", &mut cipher);
     cipher[7] ^= 1;
-    assert!(server.receive(&cipher, &mut plain).is_err());
+    assert!(server.receive(&cipher, &mut cleartext).is_err());
     assert!(carry(&mut client, b"PING\r\n", &mut server).is_err());
-    assert_eq!(plain, b"");
+    assert_eq!(cleartext, b"");
 }
 
 #[test]

@@ -266,7 +266,8 @@ impl Life {
             bytes += steps.iter().map(|step| step.element.len() + step.value.len()).sum::<usize>();
             let edit = [edit::<List>, edit::<Set>, edit::<SortedSet>, edit::<Hash>, edit::<Stream>][kind];
             self.keys.command(0, &name, |view, key, record| {
-                bytes += view.peek(key).filter(|it| !it.can_be_pinned()).map_or(0, |it| it.plain_memory());
+                bytes +=
+                    view.peek(key).filter(|it| !it.can_be_pinned()).map_or(0, |it| it.uncompressed_memory());
                 edit(view, key, record, steps)
             });
         }

@@ -1,4 +1,4 @@
-//! A JSON document beside a plain tree of values. It goes back and forth between its record and a tree of texts.
+//! A JSON document beside a simple tree of values. It goes back and forth between its record and a tree of texts.
 
 mod model;
 

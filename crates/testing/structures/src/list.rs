@@ -3,7 +3,7 @@
 use crate::copies;
 use crate::draw::{Draw, Elements};
 use crate::upkeep::Upkeep;
-use datatypes::list::{End, Limits, List, ListRef, PLAIN_FROM};
+use datatypes::list::{End, Limits, List, ListRef, UNPACKED_FROM};
 use std::collections::VecDeque;
 use std::ops::Range;
 
@@ -51,7 +51,7 @@ pub fn check(input: &[u8]) {
 fn limits(draw: &mut Draw) -> Limits {
     Limits {
         listpack_size: draw.pick(&[-2, -2, -1, -5, 0, 1, 2, 4, 10, 128]),
-        plain_from: draw.pick(&[PLAIN_FROM, PLAIN_FROM, PLAIN_FROM, 10, 100, 4096]),
+        unpacked_from: draw.pick(&[UNPACKED_FROM, UNPACKED_FROM, UNPACKED_FROM, 10, 100, 4096]),
     }
 }
 

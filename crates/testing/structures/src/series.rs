@@ -17,10 +17,10 @@ const AGGREGATORS: &str =
 const POLICIES: [Policy; 7] =
     [Policy::Last, Policy::Last, Policy::Sum, Policy::Min, Policy::Max, Policy::First, Policy::Block];
 const MOST_RULES: usize = 3;
-const PLAIN: Options = Options {
+const UNCOMPRESSED: Options = Options {
     retention: 0,
     chunk_size: 4096,
-    is_plain: false,
+    is_uncompressed: false,
     policy: None,
     ignored_time: 0,
     ignored_value: 0.0,
@@ -335,7 +335,7 @@ impl Life {
         self.both(|series| series.add_rule(Rule::new(&name, aggregator, buckets)));
         let retention = duration.saturating_mul(draw.pick(&[0, 0, 1, 9])).min(LATEST_TIME);
         let mut destination =
-            Series::new(&name, Options { retention, chunk_size: 128, ..PLAIN }, Box::default());
+            Series::new(&name, Options { retention, chunk_size: 128, ..UNCOMPRESSED }, Box::default());
         destination.set_links(Some(b"k"[..].into()), Vec::new());
         self.compactions.push(Compaction {
             name,
@@ -452,12 +452,12 @@ fn if_lost(draw: &mut Draw) -> IfLost {
     if draw.below(16) == 15 { IfLost::Skip } else { IfLost::Refuse }
 }
 
-fn options(draw: &mut Draw, step: u64, is_plain: bool) -> Options {
+fn options(draw: &mut Draw, step: u64, is_uncompressed: bool) -> Options {
     let ignores = draw.below(8) == 7;
     Options {
         retention: draw.size(1 << 13) as u64 * draw.below(3) as u64 * step,
         chunk_size: draw.pick(&[4096, 48, 128, 1024, 1 << 20]),
-        is_plain,
+        is_uncompressed,
         policy: (draw.below(4) < 3).then(|| draw.pick(&POLICIES)),
         ignored_time: if ignores { 2 * step } else { 0 },
         ignored_value: if ignores { 0.5 } else { 0.0 },
@@ -466,10 +466,10 @@ fn options(draw: &mut Draw, step: u64, is_plain: bool) -> Options {
 
 pub fn check(input: &[u8]) {
     let draw = &mut Draw::new(input);
-    let (step, is_plain) = (draw.pick(&[10, 1, 1000, 1 << 33]), draw.below(8) == 7);
+    let (step, is_uncompressed) = (draw.pick(&[10, 1, 1000, 1 << 33]), draw.below(8) == 7);
     let origin = draw.pick(&[0, 0, 1_700_000_000_000, 1_700_000_000_000, LATEST_TIME - 3000 * step]);
     let series =
-        Series::new(b"k", options(draw, step, is_plain), [(b"a"[..].into(), b"b"[..].into())].into());
+        Series::new(b"k", options(draw, step, is_uncompressed), [(b"a"[..].into(), b"b"[..].into())].into());
     let (replica, visible, compactions) = (Extension::of(series.clone()), Values::new(), Vec::new());
     let mut life =
         Life { series, replica, visible, compactions, origin, step, is_steady: true, has_lost_notes: false };
@@ -489,7 +489,7 @@ pub fn check(input: &[u8]) {
                 life.delete((from, (from + length).min(LATEST_TIME)), if_lost(draw));
             }
             13 => {
-                let options = options(draw, step, is_plain);
+                let options = options(draw, step, is_uncompressed);
                 life.both(|series| series.set_options(options));
                 life.expire();
                 life.is_steady = false;

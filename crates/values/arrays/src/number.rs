@@ -24,8 +24,8 @@ pub fn write_double(number: f64, into: &mut Vec<u8>) {
 
 /// Returns the double as which Redis keeps an element, if it does. `printed` is a buffer for this function.
 pub fn as_double(text: &[u8], printed: &mut Vec<u8>) -> Option<f64> {
-    let is_plain = |byte: &u8| matches!(byte, b'-' | b'.' | b'0'..=b'9');
-    if text.len() > 32 || !text.contains(&b'.') || !text.iter().all(is_plain) {
+    let is_simple = |byte: &u8| matches!(byte, b'-' | b'.' | b'0'..=b'9');
+    if text.len() > 32 || !text.contains(&b'.') || !text.iter().all(is_simple) {
         return None;
     }
     let number = parse_score(text).filter(|number| number.to_bits() & 3 == 0)?;

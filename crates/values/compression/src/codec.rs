@@ -99,24 +99,24 @@ impl Compressor {
     /// Appends the frame of a value, if that saves an eighth. Returns whether it has.
     pub fn compress(
         &mut self,
-        plain: &[u8],
+        uncompressed: &[u8],
         dictionary: Option<&Dictionary>,
         effort: Effort,
         into: &mut Vec<u8>,
     ) -> bool {
-        if !self.takes(plain.len()) {
+        if !self.takes(uncompressed.len()) {
             return false;
         }
-        let is_doubted = !self.is_forced && looks_random(plain);
+        let is_doubted = !self.is_forced && looks_random(uncompressed);
         self.cost_ns += 100;
         self.doubts = self.doubts.wrapping_add(is_doubted.into());
         if is_doubted && self.doubts > DOUBTS && !self.doubts.is_multiple_of(PROBED) {
             return false;
         }
-        self.cost_ns += effort.ns(plain.len());
+        self.cost_ns += effort.ns(uncompressed.len());
         let before = into.len();
-        let len = measured(|| append_shortest(plain, dictionary, effort, into));
-        let has_shrunk = self.is_forced || len + BESIDE <= plain.len() - plain.len() / 8;
+        let len = measured(|| append_shortest(uncompressed, dictionary, effort, into));
+        let has_shrunk = self.is_forced || len + BESIDE <= uncompressed.len() - uncompressed.len() / 8;
         if !has_shrunk {
             into.truncate(before);
         } else if is_doubted {
@@ -128,14 +128,14 @@ impl Compressor {
 
 /// Appends the shortest frame that an effort finds, and returns its length.
 fn append_shortest(
-    plain: &[u8],
+    uncompressed: &[u8],
     dictionary: Option<&Dictionary>,
     effort: Effort,
     into: &mut Vec<u8>,
 ) -> usize {
-    let (before, quick) = (into.len(), append_frame(plain, dictionary, Effort::Quick, into));
+    let (before, quick) = (into.len(), append_frame(uncompressed, dictionary, Effort::Quick, into));
     if effort == Effort::Thorough {
-        match append_frame(plain, dictionary, effort, into) < quick {
+        match append_frame(uncompressed, dictionary, effort, into) < quick {
             true => drop(into.drain(before..before + quick)),
             false => into.truncate(before + quick),
         }
@@ -145,19 +145,19 @@ fn append_shortest(
 
 /// Appends a frame at the level of an effort, and returns its length.
 pub(crate) fn append_frame(
-    plain: &[u8],
+    uncompressed: &[u8],
     dictionary: Option<&Dictionary>,
     effort: Effort,
     into: &mut Vec<u8>,
 ) -> usize {
-    into.reserve(zstd_safe::compress_bound(plain.len()));
+    into.reserve(zstd_safe::compress_bound(uncompressed.len()));
     let mut behind = std::io::Cursor::new(into);
     behind.set_position(behind.get_ref().len() as u64);
     let result = COMPRESSING.with_borrow_mut(|context| {
         context.set_parameter(CParameter::CompressionLevel(effort.level()))?;
-        let Some(dictionary) = dictionary else { return context.compress2(&mut behind, plain) };
+        let Some(dictionary) = dictionary else { return context.compress2(&mut behind, uncompressed) };
         context.ref_cdict(dictionary.for_compression(effort))?;
-        let result = context.compress2(&mut behind, plain);
+        let result = context.compress2(&mut behind, uncompressed);
         // The context must not keep a dictionary that has been retired.
         context.disable_dictionary().and(result)
     });
@@ -201,13 +201,13 @@ mod tests {
 
     #[test]
     fn a_frame_is_appended_and_gives_the_bytes_back() {
-        let plain: Vec<u8> = (0..40).flat_map(session).collect();
+        let uncompressed: Vec<u8> = (0..40).flat_map(session).collect();
         for effort in [Effort::Quick, Effort::Thorough] {
             let (mut stored, mut back) = (b"head".to_vec(), b"old".to_vec());
-            assert!(Compressor::default().compress(&plain, None, effort, &mut stored));
-            assert!(stored.starts_with(b"head") && stored.len() < plain.len() / 3);
-            decompress(&stored[4..], None, plain.len(), &mut back);
-            assert_eq!(back, plain);
+            assert!(Compressor::default().compress(&uncompressed, None, effort, &mut stored));
+            assert!(stored.starts_with(b"head") && stored.len() < uncompressed.len() / 3);
+            decompress(&stored[4..], None, uncompressed.len(), &mut back);
+            assert_eq!(back, uncompressed);
         }
     }
 
@@ -218,19 +218,27 @@ mod tests {
         };
         let values: Vec<Vec<u8>> =
             (1..60).flat_map(|n| [words(n * 40), (0..n).flat_map(session).collect()]).collect();
-        let len = |plain: &[u8], effort| append_shortest(plain, None, effort, &mut Vec::new());
-        assert!(values.iter().all(|plain| len(plain, Effort::Thorough) <= len(plain, Effort::Quick)));
-        assert!(values.iter().any(|plain| len(plain, Effort::Thorough) < len(plain, Effort::Quick)));
+        let len = |uncompressed: &[u8], effort| append_shortest(uncompressed, None, effort, &mut Vec::new());
+        assert!(
+            values
+                .iter()
+                .all(|uncompressed| len(uncompressed, Effort::Thorough) <= len(uncompressed, Effort::Quick))
+        );
+        assert!(
+            values
+                .iter()
+                .any(|uncompressed| len(uncompressed, Effort::Thorough) < len(uncompressed, Effort::Quick))
+        );
     }
 
     #[test]
     fn a_forced_compressor_takes_empty_and_random_values() {
         let mut compressor = Compressor { is_forced: true, ..Compressor::default() };
-        for plain in [vec![], vec![1], random(1, 5000)] {
+        for uncompressed in [vec![], vec![1], random(1, 5000)] {
             let (mut stored, mut back) = (Vec::new(), Vec::new());
-            assert!(compressor.compress(&plain, None, Effort::Quick, &mut stored));
-            decompress(&stored, None, plain.len(), &mut back);
-            assert_eq!(back, plain);
+            assert!(compressor.compress(&uncompressed, None, Effort::Quick, &mut stored));
+            decompress(&stored, None, uncompressed.len(), &mut back);
+            assert_eq!(back, uncompressed);
         }
     }
 
@@ -256,8 +264,8 @@ mod tests {
     #[test]
     #[should_panic(expected = "damaged")]
     fn a_damaged_frame_is_no_value() {
-        let (plain, mut stored) = (session(1).repeat(4), Vec::new());
-        Compressor::default().compress(&plain, None, Effort::Quick, &mut stored);
-        decompress(&stored[..stored.len() - 1], None, plain.len(), &mut Vec::new());
+        let (uncompressed, mut stored) = (session(1).repeat(4), Vec::new());
+        Compressor::default().compress(&uncompressed, None, Effort::Quick, &mut stored);
+        decompress(&stored[..stored.len() - 1], None, uncompressed.len(), &mut Vec::new());
     }
 }

@@ -1,4 +1,4 @@
-//! Compression of values in memory: the codec, its dictionaries, and the policy that says which values stay plain.
+//! Compression of values in memory: the codec, its dictionaries, and the policy that says which values stay uncompressed.
 //!
 //! ```text
 //!     codec      bytes to zstd frames and back
@@ -31,7 +31,7 @@ pub use time::{measure_with, spent_ns};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Savings {
     /// The bytes that they would take without compression.
-    pub plain: i64,
+    pub uncompressed: i64,
     /// The bytes that they take.
     pub stored: i64,
 }
@@ -39,14 +39,14 @@ pub struct Savings {
 impl Savings {
     /// Returns the savings of one value.
     #[inline]
-    pub fn of(plain: usize, stored: usize) -> Savings {
-        Savings { plain: plain as i64, stored: stored as i64 }
+    pub fn of(uncompressed: usize, stored: usize) -> Savings {
+        Savings { uncompressed: uncompressed as i64, stored: stored as i64 }
     }
 
     /// Returns how many bytes are saved.
     #[inline]
     pub fn saved(self) -> usize {
-        (self.plain - self.stored).max(0) as usize
+        (self.uncompressed - self.stored).max(0) as usize
     }
 }
 
@@ -55,7 +55,7 @@ impl std::ops::Add for Savings {
 
     #[inline]
     fn add(self, other: Savings) -> Savings {
-        Savings { plain: self.plain + other.plain, stored: self.stored + other.stored }
+        Savings { uncompressed: self.uncompressed + other.uncompressed, stored: self.stored + other.stored }
     }
 }
 
@@ -64,7 +64,7 @@ impl std::ops::Sub for Savings {
 
     #[inline]
     fn sub(self, other: Savings) -> Savings {
-        Savings { plain: self.plain - other.plain, stored: self.stored - other.stored }
+        Savings { uncompressed: self.uncompressed - other.uncompressed, stored: self.stored - other.stored }
     }
 }
 

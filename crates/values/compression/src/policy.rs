@@ -1,25 +1,25 @@
 //! Which values are compressed. A core walks over its values in rounds, and asks about each.
 //!
 //! ```text
-//!     written --> young --a round--> plain --a round--> compressed, or incompressible
+//!     written --> young --a round--> uncompressed --a round--> compressed, or incompressible
 //!                   '--- read often ---+--> hot <--- read often, and the node has room ---'
 //! ```
 //!
-//! 1. The hottest values stay plain, within an *allowance*: a tenth of the values' plain size. A busy core with ample room
+//! 1. The hottest values stay uncompressed, within an *allowance*: a tenth of the values' uncompressed size. A busy core with ample room
 //!    has more use for time than for memory, and allows a third.
 //! 2. Where memory is tight, a value is compressed as soon as it is written, and the allowance is a tenth of their stored size.
 //! 3. Before a node first evicts a key or refuses a write, its hot values are compressed, too.
 //! 4. Reads make a node grow only if it has ample room, or evicts keys anyway.
-//! 5. When compression is turned off, values become plain as far as the room is ample.
+//! 5. When compression is turned off, values become uncompressed as far as the room is ample.
 
 /// The allowance of a full node's core, and the least one of a core with room.
 const LEAST_ALLOWANCE: usize = 128 << 10;
 const SMALL_ALLOWANCE: usize = 2 << 20;
-/// The bytes that stay plain at the two ends of a list or a stream that is in use, about.
+/// The bytes that stay uncompressed at the two ends of a list or a stream that is in use, about.
 const ENDS: usize = 16 << 10;
 /// A value that is less hot is never hot enough: this takes some three uses.
 const LEAST_HOT: u8 = 3;
-/// A plain value stays hot although it is so much below the threshold.
+/// An uncompressed value stays hot although it is so much below the threshold.
 const HYSTERESIS: u8 = 2;
 const LEVELS: usize = 16;
 /// A core is busy from this load on.
@@ -30,7 +30,7 @@ const BUSY: f64 = 0.6;
 pub struct Settings {
     /// `value-compression`.
     pub of_values: bool,
-    /// `list-compress-depth`: so many nodes at each end of a list stay plain, and the others are compressed. 0 is off.
+    /// `list-compress-depth`: so many nodes at each end of a list stay uncompressed, and the others are compressed. 0 is off.
     pub list_depth: usize,
     /// For tests: every value is compressed at once, and the dictionary changes all the time.
     pub is_test: bool,
@@ -76,7 +76,7 @@ impl Room {
         (limit - limit / 8 - used).max(0)
     }
 
-    /// Rule 4: returns whether hot values may become plain.
+    /// Rule 4: returns whether hot values may become uncompressed.
     pub fn lets_values_grow(self) -> bool {
         matches!(self, Room::Ample | Room::Evicting)
     }
@@ -95,8 +95,8 @@ pub enum State {
     /// It was written since the last round.
     Young,
     /// A round has passed it since.
-    Plain,
-    /// It is plain, and counts for the allowance.
+    Uncompressed,
+    /// It is uncompressed, and counts for the allowance.
     Hot,
     /// It has not shrunk enough.
     Incompressible,
@@ -107,7 +107,7 @@ pub enum State {
 impl State {
     /// All states, by number.
     pub const ALL: [State; 5] =
-        [State::Young, State::Plain, State::Hot, State::Incompressible, State::Compressed];
+        [State::Young, State::Uncompressed, State::Hot, State::Incompressible, State::Compressed];
 }
 
 /// How often a value is used, in five bits. Two levels more stand for twice as many uses.
@@ -146,7 +146,7 @@ pub struct Seen {
     /// Its heat.
     pub heat: Heat,
     /// Its bytes without compression.
-    pub plain: usize,
+    pub uncompressed: usize,
     /// Its bytes as it is stored.
     pub stored: usize,
     /// Whether it consists of nodes, which are compressed one by one.
@@ -164,11 +164,11 @@ pub enum Verdict {
     Leave(State),
     /// It is compressed.
     Compress,
-    /// It is hot, and becomes plain.
+    /// It is hot, and becomes uncompressed.
     Decompress,
-    /// It is hot, and has nodes. Only those at its ends stay plain.
+    /// It is hot, and has nodes. Only those at its ends stay uncompressed.
     KeepEnds,
-    /// It becomes plain, and is no longer looked after.
+    /// It becomes uncompressed, and is no longer looked after.
     Release,
 }
 
@@ -177,13 +177,13 @@ pub enum Verdict {
 struct Tally {
     /// The bytes that the values of each heat would take of the allowance.
     by_heat: [usize; LEVELS],
-    plain: usize,
+    uncompressed: usize,
     stored: usize,
     /// The bytes of the values that the round has left hot, and of those that writes have made hot meanwhile.
     hot: usize,
     admitted: usize,
-    /// Whether values were left plain that are not hot.
-    has_plain: bool,
+    /// Whether values were left uncompressed that are not hot.
+    has_uncompressed: bool,
     /// Whether a further round may come to another verdict.
     has_unfinished: bool,
     was_busy: bool,
@@ -217,7 +217,7 @@ impl Policy {
     /// Takes new settings.
     pub fn set_settings(&mut self, settings: Settings) {
         self.settings = settings;
-        self.note_plain();
+        self.note_uncompressed();
         self.choose_threshold();
     }
 
@@ -240,10 +240,10 @@ impl Policy {
         self.room.is_tight() || self.settings.is_test
     }
 
-    /// Notes that there may be plain values which no round has seen.
+    /// Notes that there may be uncompressed values which no round has seen.
     #[inline]
-    pub fn note_plain(&mut self) {
-        (self.this.has_plain, self.this.has_unfinished) = (true, true);
+    pub fn note_uncompressed(&mut self) {
+        (self.this.has_uncompressed, self.this.has_unfinished) = (true, true);
     }
 
     /// Notes that a value was used.
@@ -260,15 +260,17 @@ impl Policy {
 
     /// Returns whether a round would free memory if the node were full.
     pub fn is_unsettled(&self) -> bool {
-        let is_so = |tally: &Tally| tally.has_plain || tally.hot + tally.admitted > 3 * LEAST_ALLOWANCE;
+        let is_so =
+            |tally: &Tally| tally.has_uncompressed || tally.hot + tally.admitted > 3 * LEAST_ALLOWANCE;
         self.settings.of_values && (is_so(&self.last) || is_so(&self.this))
     }
 
     /// Begins a round. It will see all values that are there by now.
     pub fn begin_round(&mut self) {
-        let Tally { has_plain, has_unfinished, admitted, was_busy, .. } = std::mem::take(&mut self.this);
+        let Tally { has_uncompressed, has_unfinished, admitted, was_busy, .. } =
+            std::mem::take(&mut self.this);
         self.this.was_busy = was_busy;
-        self.last.has_plain |= has_plain;
+        self.last.has_uncompressed |= has_uncompressed;
         self.last.has_unfinished |= has_unfinished;
         self.last.admitted += admitted;
     }
@@ -282,8 +284,8 @@ impl Policy {
     fn choose_threshold(&mut self) {
         self.allowance = match self.room {
             _ if self.settings.is_test || !self.settings.of_values => 0,
-            Room::Ample if self.last.was_busy => (self.last.plain / 3).max(SMALL_ALLOWANCE),
-            Room::Ample | Room::Scarce => (self.last.plain / 10).max(SMALL_ALLOWANCE),
+            Room::Ample if self.last.was_busy => (self.last.uncompressed / 3).max(SMALL_ALLOWANCE),
+            Room::Ample | Room::Scarce => (self.last.uncompressed / 10).max(SMALL_ALLOWANCE),
             Room::Tight | Room::Evicting => (self.last.stored / 10).max(LEAST_ALLOWANCE),
             Room::Full => LEAST_ALLOWANCE,
         };
@@ -296,9 +298,9 @@ impl Policy {
 
     /// Returns the bytes that a value takes of the allowance if it is hot.
     fn claim_of(&self, seen: &Seen) -> usize {
-        match seen.has_nodes && seen.plain > self.allowance / 4 {
-            true => seen.plain.min(ENDS),
-            false => seen.plain,
+        match seen.has_nodes && seen.uncompressed > self.allowance / 4 {
+            true => seen.uncompressed.min(ENDS),
+            false => seen.uncompressed,
         }
     }
 
@@ -309,10 +311,11 @@ impl Policy {
             false if self.room == Room::Ample => Verdict::Release,
             false => Verdict::Leave(seen.state),
         };
-        let is_left_plain = is_wanted && matches!(verdict, Verdict::Leave(State::Young | State::Plain));
-        self.this.has_plain |= is_left_plain;
+        let is_left_uncompressed =
+            is_wanted && matches!(verdict, Verdict::Leave(State::Young | State::Uncompressed));
+        self.this.has_uncompressed |= is_left_uncompressed;
         self.this.has_unfinished |=
-            is_left_plain || seen.heat.level > 0 || !is_wanted && verdict != Verdict::Release;
+            is_left_uncompressed || seen.heat.level > 0 || !is_wanted && verdict != Verdict::Release;
         verdict
     }
 
@@ -320,9 +323,10 @@ impl Policy {
         if seen.state == State::Incompressible {
             return if seen.is_outdated { Verdict::Compress } else { Verdict::Leave(seen.state) };
         }
-        let (claim, is_plain) = (self.claim_of(&seen), seen.state != State::Compressed);
+        let (claim, is_uncompressed) = (self.claim_of(&seen), seen.state != State::Compressed);
         self.this.by_heat[usize::from(seen.heat.level) % LEVELS] += claim;
-        (self.this.plain, self.this.stored) = (self.this.plain + seen.plain, self.this.stored + seen.stored);
+        (self.this.uncompressed, self.this.stored) =
+            (self.this.uncompressed + seen.uncompressed, self.this.stored + seen.stored);
         let may_grow = self.room.lets_values_grow();
         let is_hot = match seen.state {
             State::Hot => {
@@ -332,15 +336,15 @@ impl Policy {
             _ => {
                 seen.heat.level >= self.threshold
                     && self.this.hot + claim <= self.allowance
-                    && (is_plain || may_grow)
+                    && (is_uncompressed || may_grow)
             }
         };
         if is_hot {
             self.this.hot += claim;
             return match seen.has_nodes {
-                true if claim < seen.plain => Verdict::KeepEnds,
-                _ if may_grow && seen.stored < seen.plain => Verdict::Decompress,
-                _ if is_plain => Verdict::Leave(State::Hot),
+                true if claim < seen.uncompressed => Verdict::KeepEnds,
+                _ if may_grow && seen.stored < seen.uncompressed => Verdict::Decompress,
+                _ if is_uncompressed => Verdict::Leave(State::Hot),
                 _ => Verdict::Leave(State::Compressed),
             };
         }
@@ -349,15 +353,15 @@ impl Policy {
             State::Compressed => Verdict::Compress,
             _ if self.is_eager() => Verdict::Compress,
             State::Young if !ages => Verdict::Leave(State::Young),
-            State::Young => Verdict::Leave(State::Plain),
-            _ if seen.should_wait || !ages => Verdict::Leave(State::Plain),
+            State::Young => Verdict::Leave(State::Uncompressed),
+            _ if seen.should_wait || !ages => Verdict::Leave(State::Uncompressed),
             _ => Verdict::Compress,
         }
     }
 
     /// Judges a value that has just been written, if [`Policy::is_eager`].
     pub fn judge_written(&mut self, seen: Seen) -> Verdict {
-        let claim = if seen.has_nodes { seen.plain.min(ENDS) } else { seen.plain };
+        let claim = if seen.has_nodes { seen.uncompressed.min(ENDS) } else { seen.uncompressed };
         if seen.state != State::Hot {
             if seen.heat.level < self.threshold || self.this.admitted + claim > self.allowance {
                 return Verdict::Compress;
@@ -399,7 +403,7 @@ mod tests {
                 let seen = Seen {
                     state: *state,
                     heat: *heat,
-                    plain: 1000,
+                    uncompressed: 1000,
                     stored,
                     has_nodes: false,
                     is_outdated: false,
@@ -409,7 +413,7 @@ mod tests {
                     Verdict::Leave(state) => state,
                     Verdict::Compress => State::Compressed,
                     Verdict::Decompress | Verdict::KeepEnds => State::Hot,
-                    Verdict::Release => State::Plain,
+                    Verdict::Release => State::Uncompressed,
                 };
                 *heat = heat.cooled();
             }
@@ -432,7 +436,7 @@ mod tests {
             met as f64 / reads as f64
         }
 
-        fn plain(&self) -> usize {
+        fn uncompressed(&self) -> usize {
             self.all.iter().filter(|(state, _)| *state != State::Compressed).count()
         }
     }
@@ -441,41 +445,45 @@ mod tests {
     fn cold_values_are_compressed_by_the_second_round_and_then_no_round_is_wanted() {
         let mut values = Values::new(1000);
         values.round();
-        assert_eq!((values.plain(), values.policy.is_unsettled()), (1000, true));
+        assert_eq!((values.uncompressed(), values.policy.is_unsettled()), (1000, true));
         values.round();
         assert_eq!(
-            (values.plain(), values.policy.is_unsettled(), values.policy.wants_round()),
+            (values.uncompressed(), values.policy.is_unsettled(), values.policy.wants_round()),
             (0, false, false)
         );
     }
 
     #[test]
-    fn the_hottest_tenth_becomes_plain_and_is_compressed_again_when_it_cools() {
+    fn the_hottest_tenth_becomes_uncompressed_and_is_compressed_again_when_it_cools() {
         let mut values = Values::new(100_000);
         (0..2).for_each(|_| values.round());
         let met = (0..8).map(|_| values.read(500_000)).last();
-        assert!(met < Some(0.25) && (5_000..15_000).contains(&values.plain()), "{met:?}, {}", values.plain());
+        assert!(
+            met < Some(0.25) && (5_000..15_000).contains(&values.uncompressed()),
+            "{met:?}, {}",
+            values.uncompressed()
+        );
         (0..6).for_each(|_| values.round());
-        assert_eq!((values.plain(), values.policy.wants_round()), (0, false));
+        assert_eq!((values.uncompressed(), values.policy.wants_round()), (0, false));
     }
 
     #[test]
-    fn a_busy_core_keeps_more_values_plain_while_it_has_ample_room() {
+    fn a_busy_core_keeps_more_values_uncompressed_while_it_has_ample_room() {
         let mut values = Values::new(100_000);
-        let mut plain_at = |load, room| {
+        let mut uncompressed_at = |load, room| {
             values.policy.set_room(room);
             for _ in 0..6 {
                 values.policy.handle_load(load);
                 values.read(1_000_000);
             }
-            values.plain()
+            values.uncompressed()
         };
-        assert!((20_000..50_000).contains(&plain_at(1.0, Room::Ample)));
-        assert!(plain_at(1.0, Room::Scarce) <= 15_000 && plain_at(0.3, Room::Ample) <= 15_000);
+        assert!((20_000..50_000).contains(&uncompressed_at(1.0, Room::Ample)));
+        assert!(uncompressed_at(1.0, Room::Scarce) <= 15_000 && uncompressed_at(0.3, Room::Ample) <= 15_000);
     }
 
     #[test]
-    fn reads_make_no_value_plain_unless_the_node_has_room_or_evicts() {
+    fn reads_make_no_value_uncompressed_unless_the_node_has_room_or_evicts() {
         for (room, grows) in
             [(Room::Scarce, false), (Room::Tight, false), (Room::Full, false), (Room::Evicting, true)]
         {
@@ -483,7 +491,7 @@ mod tests {
             (0..2).for_each(|_| values.round());
             values.policy.set_room(room);
             (0..3).for_each(|_| _ = values.read(100_000));
-            assert_eq!(values.plain() > 0, grows, "{room:?}");
+            assert_eq!(values.uncompressed() > 0, grows, "{room:?}");
         }
     }
 
@@ -494,19 +502,19 @@ mod tests {
         assert!(values.policy.is_unsettled());
         values.policy.set_room(Room::Full);
         values.read(100_000);
-        assert!(!values.policy.is_unsettled() && values.plain() * 1000 <= 2 * LEAST_ALLOWANCE);
+        assert!(!values.policy.is_unsettled() && values.uncompressed() * 1000 <= 2 * LEAST_ALLOWANCE);
     }
 
     #[test]
-    fn without_compression_values_become_plain_only_in_ample_room() {
+    fn without_compression_values_become_uncompressed_only_in_ample_room() {
         let mut values = Values::new(100);
         (0..2).for_each(|_| values.round());
         values.policy.set_settings(Settings::default());
-        for (room, plain) in [(Room::Evicting, 0), (Room::Scarce, 0), (Room::Ample, 100)] {
+        for (room, uncompressed) in [(Room::Evicting, 0), (Room::Scarce, 0), (Room::Ample, 100)] {
             values.policy.set_room(room);
-            assert_eq!(values.policy.wants_round(), plain > 0);
+            assert_eq!(values.policy.wants_round(), uncompressed > 0);
             values.round();
-            assert_eq!(values.plain(), plain, "{room:?}");
+            assert_eq!(values.uncompressed(), uncompressed, "{room:?}");
         }
     }
 }

@@ -424,8 +424,8 @@ mod tests {
 
     proptest! {
         #[test]
-        fn counts_and_positions_agree_with_a_look_at_each_bit(bytes in strings(), a: u16, b: u16, plain: bool) {
-            let bytes: Vec<u8> = match plain {
+        fn counts_and_positions_agree_with_a_look_at_each_bit(bytes in strings(), a: u16, b: u16, simple: bool) {
+            let bytes: Vec<u8> = match simple {
                 true => bytes.iter().map(|byte| if *byte > 200 { 0xFF } else if *byte > 3 { 0 } else { *byte }).collect(),
                 false => bytes,
             };

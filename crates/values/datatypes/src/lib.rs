@@ -8,7 +8,7 @@
 //!     flat                                    small collections that stay compact although Redis would make them large
 //!     dict                                    a hash table of byte strings, for millions of entries
 //!     string  integer  long_double            strings, and numbers as Redis reads and writes them
-//!     stored                                  the nodes of lists and streams, plain or compressed
+//!     stored                                  the nodes of lists and streams, uncompressed or compressed
 //!     footprint                               what blocks really take of the allocator
 //!     gather                                  moving the blocks of collections out of sparse pages
 //!     bits  bitfield  hyperloglog  geo        operations on strings and sorted sets: bits, counts, places on the map

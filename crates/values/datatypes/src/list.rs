@@ -30,7 +30,7 @@ pub use iter::{Element, Iter};
 pub use quicklist::{Contents, NodeRef, Quicklist};
 
 /// An element of this length gets a node of its own, since no listpack may be that long.
-pub const PLAIN_FROM: usize = 1 << 30;
+pub const UNPACKED_FROM: usize = 1 << 30;
 /// The greatest number of elements that a trim frees itself.
 const MOST_FREED: usize = 10_000;
 /// The greatest length in bytes under a limit on elements.
@@ -41,13 +41,13 @@ const MOST_BYTES_BY_COUNT: usize = 8192;
 pub struct Limits {
     /// The setting list-max-listpack-size: a number of elements, or -1 to -5 for 4, 8, 16, 32 and 64 KB.
     pub listpack_size: i32,
-    /// Elements of this many bytes get nodes of their own ([`PLAIN_FROM`]). Only tests use a smaller number.
-    pub plain_from: usize,
+    /// Elements of this many bytes get nodes of their own ([`UNPACKED_FROM`]). Only tests use a smaller number.
+    pub unpacked_from: usize,
 }
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits { listpack_size: -2, plain_from: PLAIN_FROM }
+        Limits { listpack_size: -2, unpacked_from: UNPACKED_FROM }
     }
 }
 
@@ -71,8 +71,8 @@ impl Limits {
     }
 
     #[inline]
-    fn is_plain(&self, value: &[u8]) -> bool {
-        value.len() >= self.plain_from
+    fn is_unpacked(&self, value: &[u8]) -> bool {
+        value.len() >= self.unpacked_from
     }
 
     #[inline]
@@ -143,7 +143,7 @@ impl List {
     pub fn of<'v>(values: impl Iterator<Item = &'v [u8]>, limits: &Limits) -> List {
         let mut list = Quicklist::new();
         // Redis divides such a list into nodes of the default size, whatever the setting is.
-        let nodes = Limits { plain_from: limits.plain_from, ..Limits::default() };
+        let nodes = Limits { unpacked_from: limits.unpacked_from, ..Limits::default() };
         values.for_each(|value| list.push(value, End::Back, &nodes));
         let mut list = List::Large(Box::new(list));
         list.choose_encoding(limits);

@@ -1,11 +1,11 @@
-//! How a node of a list or a stream is stored: plain, or compressed without a dictionary.
+//! How a node of a list or a stream is stored: uncompressed, or compressed without a dictionary.
 //!
 //! ```text
-//!     compressed   | length of the plain bytes 4 | frame |
+//!     compressed   | length of the uncompressed bytes 4 | frame |
 //! ```
 //!
-//! 1. A reader gets the plain bytes, in a buffer that lives as long as it needs them. The node stays as it is.
-//! 2. A change makes a node plain. An inner node that was compressed is compressed again at once.
+//! 1. A reader gets the uncompressed bytes, in a buffer that lives as long as it needs them. The node stays as it is.
+//! 2. A change makes a node uncompressed. An inner node that was compressed is compressed again at once.
 //! 3. The owner of the value says when the other nodes are compressed, by a [`Recoding`].
 
 use crate::footprint::{allocated, of_vector};
@@ -21,14 +21,14 @@ const LOOK_NS: u64 = 20;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Storage {
     #[default]
-    Plain,
-    /// They are plain, and have not shrunk enough.
+    Uncompressed,
+    /// They are uncompressed, and have not shrunk enough.
     Incompressible,
     Compressed,
 }
 
 impl Storage {
-    /// Returns the length of the plain bytes of a node.
+    /// Returns the length of the uncompressed bytes of a node.
     #[inline]
     pub fn len(self, bytes: &[u8]) -> usize {
         match self {
@@ -39,7 +39,7 @@ impl Storage {
         }
     }
 
-    /// Returns the plain bytes of a node.
+    /// Returns the uncompressed bytes of a node.
     #[inline]
     pub fn read(self, bytes: &[u8]) -> NodeBytes<'_> {
         match self {
@@ -63,9 +63,9 @@ impl Storage {
         }
     }
 
-    /// Compresses a node, if it is plain and shrinks enough.
+    /// Compresses a node, if it is uncompressed and shrinks enough.
     pub fn compress(&mut self, bytes: &mut Vec<u8>, compressor: &mut Compressor, effort: Effort) {
-        if *self != Storage::Plain {
+        if *self != Storage::Uncompressed {
             return;
         }
         let mut stored = (bytes.len() as u32).to_le_bytes().to_vec();
@@ -81,12 +81,12 @@ impl Storage {
 
 #[inline(never)]
 fn decompressed(stored: &[u8]) -> Vec<u8> {
-    let mut plain = Vec::new();
-    compression::decompress(&stored[LENGTH..], None, Storage::Compressed.len(stored), &mut plain);
-    plain
+    let mut uncompressed = Vec::new();
+    compression::decompress(&stored[LENGTH..], None, Storage::Compressed.len(stored), &mut uncompressed);
+    uncompressed
 }
 
-/// The plain bytes of a node.
+/// The uncompressed bytes of a node.
 #[derive(Clone, Debug)]
 pub enum NodeBytes<'a> {
     /// The node has them.
@@ -112,7 +112,7 @@ impl Deref for NodeBytes<'_> {
 pub struct Recoding {
     /// So many nodes at each end are not compressed.
     pub kept: usize,
-    /// Whether these are made plain.
+    /// Whether these are made uncompressed.
     pub opens: bool,
     /// How hard the others are compressed.
     pub effort: Effort,
@@ -137,7 +137,7 @@ impl Recoding {
         compressor.cost_ns += LOOK_NS;
         match ordinal < self.kept || nodes.saturating_sub(ordinal) <= self.kept {
             true => self.opens && storage == Storage::Compressed,
-            false => storage == Storage::Plain,
+            false => storage == Storage::Uncompressed,
         }
     }
 
@@ -160,10 +160,10 @@ pub trait Nodes {
     /// Goes on with a recoding of all nodes, until the compressor's cost reaches `until_ns`. Returns whether it is complete.
     fn recode(&mut self, recoding: &mut Recoding, compressor: &mut Compressor, until_ns: u64) -> bool;
 
-    /// Compresses only the plain nodes next to the kept ones, which is where writes leave them. Returns whether the time was enough.
+    /// Compresses only the uncompressed nodes next to the kept ones, which is where writes leave them. Returns whether the time was enough.
     fn compress_ends(&mut self, recoding: &Recoding, compressor: &mut Compressor, until_ns: u64) -> bool;
 
-    /// Compresses the nodes that a value has got since the last call, while it is being loaded. Its ends stay plain.
+    /// Compresses the nodes that a value has got since the last call, while it is being loaded. Its ends stay uncompressed.
     fn compress_loaded(&mut self) {
         self.compress_ends(&Recoding::new(1, false, Effort::Thorough), &mut Compressor::default(), u64::MAX);
     }

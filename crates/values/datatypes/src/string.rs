@@ -26,7 +26,7 @@ pub fn range(len: usize, start: i64, end: i64) -> Range<usize> {
 pub enum LcsError {
     /// A string has 4 GiB or more.
     TooLong,
-    /// The table of the plain method, with four bytes for each pair of positions, would be larger than
+    /// The table of the simple method, with four bytes for each pair of positions, would be larger than
     /// the limit. The table here is smaller, but a client must get the same error from every server.
     TooMuchMemory,
 }
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_memory_of_the_plain_method_is_the_limit() {
+    fn the_memory_of_the_simple_method_is_the_limit() {
         assert_eq!(lcs_len(b"abc", b"abc", 64), Ok(3));
         assert_eq!(lcs_len(b"abc", b"abc", 63), Err(LcsError::TooMuchMemory));
         assert_eq!(lcs(b"", b"", 4), Ok(Lcs::default()));

@@ -17,7 +17,7 @@
 #![allow(unsafe_code)]
 
 /// Runs `work` with the widest vectors that the processor has. This applies only to code that is inlined, so the closure and
-/// the functions that it calls must be `#[inline(always)]`. Their inner loops are plain `for` loops: without link-time
+/// the functions that it calls must be `#[inline(always)]`. Their inner loops are simple `for` loops: without link-time
 /// optimisation, adapters such as `map` and `array::from_fn` may stay calls.
 #[inline(always)]
 pub(crate) fn widest<R>(work: impl FnOnce() -> R) -> R {

@@ -106,16 +106,16 @@ fn a_definition_is_part_of_an_equal_one_that_has_its_synonyms() {
 
 #[test]
 fn synonyms_count_for_the_size_of_a_definition() {
-    let plain = Definition::parse(slices(&split("i SCHEMA t TEXT"))).unwrap();
+    let simple = Definition::parse(slices(&split("i SCHEMA t TEXT"))).unwrap();
     let add = |to: &Definition, terms: &str| to.with_synonyms(slices(&split(&format!("i g {terms}"))));
-    let some = add(&plain, &format!("SKIPINITIALSCAN a {}", "b".repeat(200_000))).unwrap();
-    assert!(some != plain && some.indexes_like(&plain));
+    let some = add(&simple, &format!("SKIPINITIALSCAN a {}", "b".repeat(200_000))).unwrap();
+    assert!(some != simple && some.indexes_like(&simple));
     assert_eq!(Definition::parse(slices(&some.arguments())).as_ref(), Ok(&some));
     assert!(add(&some, &"c".repeat(100_000)).unwrap_err().text().contains("Limit exceeded"));
-    assert!(add(&plain, "SKIPINITIALSCAN").is_err());
+    assert!(add(&simple, "SKIPINITIALSCAN").is_err());
     let repeated = format!(" {}", "d".repeat(1_024)).repeat(255);
     for name in ["i".to_owned(), "i".repeat(2_000)] {
-        assert!(plain.with_synonyms(slices(&split(&format!("{name} g{repeated}")))).is_ok());
+        assert!(simple.with_synonyms(slices(&split(&format!("{name} g{repeated}")))).is_ok());
     }
 }
 

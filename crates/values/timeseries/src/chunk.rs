@@ -7,7 +7,7 @@
 //!              11, 5 bits, 6 bits, bits        the leading zeros and the length - 1 of a new window, then the XOR
 //! ```
 //!
-//! The first sample takes no bits. A plain chunk has 64 bits for each time and each value.
+//! The first sample takes no bits. An uncompressed chunk has 64 bits for each time and each value.
 
 use crate::aggregate::Summary;
 use crate::{LATEST_TIME, Sample};
@@ -54,32 +54,32 @@ pub(crate) struct Chunk {
     pub first: Sample,
     pub end: End,
     pub len: u32,
-    pub is_plain: bool,
+    pub is_uncompressed: bool,
 }
 
 impl Chunk {
-    pub fn new(first: Sample, is_plain: bool) -> Chunk {
-        Chunk { bytes: vec![0; 8], first, end: End::at(first), len: 1, is_plain }
+    pub fn new(first: Sample, is_uncompressed: bool) -> Chunk {
+        Chunk { bytes: vec![0; 8], first, end: End::at(first), len: 1, is_uncompressed }
     }
 
     /// Returns a chunk of these samples, whose times ascend. Panics if there is none.
-    pub fn of(samples: &[Sample], is_plain: bool) -> Chunk {
-        let mut chunk = Chunk::new(samples[0], is_plain);
+    pub fn of(samples: &[Sample], is_uncompressed: bool) -> Chunk {
+        let mut chunk = Chunk::new(samples[0], is_uncompressed);
         samples[1..].iter().for_each(|&sample| chunk.push(sample));
         chunk.bytes.shrink_to_fit();
         chunk
     }
 
     /// Returns a chunk that was stored, unless its bits are not so many samples in the order of their times.
-    pub fn checked(mut bytes: Vec<u8>, first: Sample, len: u32, is_plain: bool) -> Option<Chunk> {
+    pub fn checked(mut bytes: Vec<u8>, first: Sample, len: u32, is_uncompressed: bool) -> Option<Chunk> {
         let mut end = End::at(first);
         for _ in 1..len {
-            end = read_sample(&bytes, end, is_plain).filter(|next| next.time > end.time)?;
+            end = read_sample(&bytes, end, is_uncompressed).filter(|next| next.time > end.time)?;
         }
         bytes.truncate(end.bits.div_ceil(64).max(1) as usize * 8);
         bytes.resize(bytes.len().next_multiple_of(8).max(8), 0);
         bytes.shrink_to_fit();
-        let mut chunk = Chunk { bytes, first, end, len, is_plain };
+        let mut chunk = Chunk { bytes, first, end, len, is_uncompressed };
         chunk.clear_behind_end();
         (end.time <= LATEST_TIME).then_some(chunk)
     }
@@ -101,7 +101,7 @@ impl Chunk {
         let mut end = End::at(self.first);
         (0..self.len).map(move |number| {
             if number > 0 {
-                end = read_sample(&self.bytes, end, self.is_plain).expect("the chunk was checked");
+                end = read_sample(&self.bytes, end, self.is_uncompressed).expect("the chunk was checked");
             }
             #[cfg(test)]
             crate::tests::count_work();
@@ -119,14 +119,14 @@ impl Chunk {
 
     /// Panics unless the bits are the samples in the order of their times, and nothing else.
     pub fn check_invariants(&self) {
-        let read = Chunk::checked(self.bytes.clone(), self.first, self.len, self.is_plain);
+        let read = Chunk::checked(self.bytes.clone(), self.first, self.len, self.is_uncompressed);
         assert_eq!(read.as_ref().map(|read| (&read.bytes, read.end)), Some((&self.bytes, self.end)));
     }
 
     /// Appends a sample that is later than all others.
     pub fn push(&mut self, Sample { time, value }: Sample) {
         let (distance, value) = (time - self.end.time, value.to_bits());
-        if self.is_plain {
+        if self.is_uncompressed {
             self.write(time, 64);
             self.write(value, 64);
         } else {
@@ -147,7 +147,7 @@ impl Chunk {
     /// Returns the argument of [`Chunk::pop`] by reading all samples, if there are two or more.
     pub fn end_before_last(&self) -> Option<End> {
         let first = (self.len > 1).then(|| End::at(self.first))?;
-        (2..self.len).try_fold(first, |end, _| read_sample(&self.bytes, end, self.is_plain))
+        (2..self.len).try_fold(first, |end, _| read_sample(&self.bytes, end, self.is_uncompressed))
     }
 
     fn clear_behind_end(&mut self) {
@@ -219,9 +219,9 @@ fn read(bytes: &[u8], place: &mut u32, bits: u32) -> Option<u64> {
 
 /// Reads the sample behind `end`. Returns `None` if the bits are no sample.
 #[inline]
-fn read_sample(bytes: &[u8], mut end: End, is_plain: bool) -> Option<End> {
+fn read_sample(bytes: &[u8], mut end: End, is_uncompressed: bool) -> Option<End> {
     let place = &mut end.bits;
-    if is_plain {
+    if is_uncompressed {
         let time = read(bytes, place, 64)?;
         (end.value, end.distance, end.time) = (read(bytes, place, 64)?, time.wrapping_sub(end.time), time);
         return Some(end);
@@ -263,7 +263,7 @@ mod tests {
         #[test]
         fn every_time_and_value_comes_back(
             steps in prop::collection::vec((0..56_u32, any::<u64>(), 0..64_u32, any::<u64>()), 2..60),
-            is_plain: bool,
+            is_uncompressed: bool,
         ) {
             let (mut time, mut bits) = (0, 0);
             let next = |(width, distance, shift, xor): (u32, u64, u32, u64)| {
@@ -272,18 +272,18 @@ mod tests {
                 Sample { time, value: f64::from_bits(bits) }
             };
             let samples: Vec<Sample> = steps.into_iter().map(next).collect();
-            let mut chunk = Chunk::of(&samples, is_plain);
+            let mut chunk = Chunk::of(&samples, is_uncompressed);
             let exact = |sample: Sample| (sample.time, sample.value.to_bits());
             prop_assert!(chunk.samples().map(exact).eq(samples.iter().copied().map(exact)));
-            let loaded = Chunk::checked(chunk.bytes.clone(), chunk.first, chunk.len, is_plain).expect("a chunk");
+            let loaded = Chunk::checked(chunk.bytes.clone(), chunk.first, chunk.len, is_uncompressed).expect("a chunk");
             prop_assert_eq!((&loaded.bytes, loaded.end), (&chunk.bytes, chunk.end));
             chunk.pop(chunk.end_before_last().expect("two samples"));
-            prop_assert_eq!(chunk.bytes, Chunk::of(&samples[..samples.len() - 1], is_plain).bytes);
+            prop_assert_eq!(chunk.bytes, Chunk::of(&samples[..samples.len() - 1], is_uncompressed).bytes);
         }
 
         #[test]
-        fn any_bytes_are_refused_or_can_be_read(bytes: Vec<u8>, len in 1..40_u32, is_plain: bool) {
-            if let Some(mut chunk) = Chunk::checked(bytes, Sample::default(), len, is_plain) {
+        fn any_bytes_are_refused_or_can_be_read(bytes: Vec<u8>, len in 1..40_u32, is_uncompressed: bool) {
+            if let Some(mut chunk) = Chunk::checked(bytes, Sample::default(), len, is_uncompressed) {
                 chunk.push(Sample { time: chunk.end.time + 1, value: 0.3 });
                 prop_assert_eq!(chunk.samples().last().map(|sample| sample.value), Some(0.3));
             }

@@ -8,7 +8,7 @@
 //!              behind them, and counted with them: the notes of the rules (`notes.rs`)
 //! ```
 //!
-//! These are the fields of Redis, as far as samples of its files confirm them. A series with a rule, a source, plain chunks or another
+//! These are the fields of Redis, as far as samples of its files confirm them. A series with a rule, a source, uncompressed chunks or another
 //! policy than BLOCK has them under a name of our own, so that Redis refuses it and does not misread it.
 
 use crate::chunk::{Chunk, End};
@@ -26,7 +26,7 @@ pub(crate) const OF_OLD_REDIS: Format = Format { name: "TSDB-TYPE", version: 7 }
 pub(crate) const OWN: Format = Format { name: "RSlot-TS-", version: 1 };
 
 /// The numbers of the encodings.
-pub(crate) const PLAIN: u64 = 1;
+pub(crate) const UNCOMPRESSED: u64 = 1;
 pub(crate) const COMPRESSED: u64 = 2;
 /// How many fields a rule has, and a chunk.
 pub(crate) const OF_RULE: usize = 18;
@@ -100,7 +100,7 @@ impl Value for Series {
 
     fn format(&self) -> Format {
         let is_confirmed =
-            matches!(self.options.policy, None | Some(Policy::Block)) && !self.options.is_plain;
+            matches!(self.options.policy, None | Some(Policy::Block)) && !self.options.is_uncompressed;
         if is_confirmed && self.links.is_none() { OF_REDIS } else { OWN }
     }
 
@@ -127,7 +127,7 @@ impl Value for Series {
             Bytes(&self.name),
             Integer(options.retention),
             Integer(options.chunk_size.into()),
-            Integer(if options.is_plain { PLAIN } else { COMPRESSED }),
+            Integer(if options.is_uncompressed { UNCOMPRESSED } else { COMPRESSED }),
             Integer(last.time),
             Double(last.value),
             Integer(self.samples.len()),

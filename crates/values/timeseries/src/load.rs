@@ -2,7 +2,7 @@
 
 use crate::aggregate::{Aggregator, Buckets, Summary};
 use crate::chunk::Chunk;
-use crate::fields::{COMPRESSED, OF_CHUNK, OF_OLD_REDIS, OF_RULE, OWN, PLAIN};
+use crate::fields::{COMPRESSED, OF_CHUNK, OF_OLD_REDIS, OF_RULE, OWN, UNCOMPRESSED};
 use crate::notes::Notes;
 use crate::rule::{Figures, Open, Rule, summarize_sealed};
 use crate::series::{Options, Policy, Samples, Series};
@@ -50,7 +50,7 @@ pub(crate) fn begin(format: Format, fields: &mut Fields) -> Result<Loaded, Inval
     let options = Options {
         retention: 0,
         chunk_size: 0,
-        is_plain: false,
+        is_uncompressed: false,
         policy: None,
         ignored_time: 0,
         ignored_value: 0.0,
@@ -142,10 +142,11 @@ impl Loader {
         )?;
         self.confirm(has_source == 0, "a compacted time series of Redis")?;
         demand((1..=1 << 20).contains(&size), "the size of its chunks is out of range")?;
-        demand(matches!(encoding, PLAIN | COMPRESSED) && has_source <= 1, "it has an unknown option")?;
+        demand(matches!(encoding, UNCOMPRESSED | COMPRESSED) && has_source <= 1, "it has an unknown option")?;
         demand(policy <= Policy::ALL.len() as u64, "it has an unknown policy")?;
         self.options.policy = policy.checked_sub(1).map(|at| Policy::ALL[at as usize].0);
-        (self.options.chunk_size, self.options.is_plain) = (size.max(48) as u32, encoding == PLAIN);
+        (self.options.chunk_size, self.options.is_uncompressed) =
+            (size.max(48) as u32, encoding == UNCOMPRESSED);
         Ok(has_source == 1)
     }
 
@@ -161,7 +162,7 @@ impl Loader {
         // A sample takes two bits at least.
         demand(bytes.len() <= 2 << 20 && len <= 1 + 4 * bytes.len() as u64, "a chunk has too many samples")?;
         let first = Sample { time, value: f64::from_bits(value) };
-        let chunk = Chunk::checked(bytes, first, len as u32, self.options.is_plain)
+        let chunk = Chunk::checked(bytes, first, len as u32, self.options.is_uncompressed)
             .filter(|Chunk { end, .. }| {
                 (u64::from(end.bits), end.time, end.value) == (bits, last_time, last_value)
             })

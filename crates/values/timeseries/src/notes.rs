@@ -67,8 +67,8 @@ fn apply(numbers: Numbers, rule: &mut Rule) -> Result<(), Invalid> {
 
 /// Returns how many notes a series has. It needs none while it has all its samples, and no bucket is open again.
 pub(crate) fn count(series: &Series) -> usize {
-    let is_plain = |rule: &Rule| rule.known_from() == 0 && !matches!(rule.open, Open::Written);
-    match series.oldest() == 0 && series.rules().iter().all(is_plain) {
+    let is_uncompressed = |rule: &Rule| rule.known_from() == 0 && !matches!(rule.open, Open::Written);
+    match series.oldest() == 0 && series.rules().iter().all(is_uncompressed) {
         true => 0,
         false => OF_RULE * series.rules().len(),
     }

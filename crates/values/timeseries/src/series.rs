@@ -71,7 +71,7 @@ pub struct Options {
     /// The most bytes of a chunk, from 48 to 1 MB.
     pub chunk_size: u32,
     /// Whether samples are stored without compression.
-    pub is_plain: bool,
+    pub is_uncompressed: bool,
     /// The policy for duplicates. A series from an old Redis may have none.
     pub policy: Option<Policy>,
     /// With [`Policy::Last`], a sample is ignored if it is at most so many milliseconds behind the last one,
@@ -440,7 +440,7 @@ impl Series {
     }
 
     fn layout(&self) -> Layout {
-        Layout { size: self.options.chunk_size as usize, is_plain: self.options.is_plain }
+        Layout { size: self.options.chunk_size as usize, is_uncompressed: self.options.is_uncompressed }
     }
 
     fn measure(&mut self) {

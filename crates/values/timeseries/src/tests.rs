@@ -24,8 +24,14 @@ fn filled(
     seconds: u64,
     value: fn(u64) -> f64,
 ) -> Series {
-    let options =
-        Options { retention, chunk_size, is_plain: false, policy: None, ignored_time: 0, ignored_value: 0.0 };
+    let options = Options {
+        retention,
+        chunk_size,
+        is_uncompressed: false,
+        policy: None,
+        ignored_time: 0,
+        ignored_value: 0.0,
+    };
     let mut series = Series::new(b"k", options, Box::default());
     series.add_rule(Rule::new(b"d", aggregator, Buckets { duration: DAY, align: 0 }));
     (0..seconds).for_each(|second| add(&mut series, 1000 * second, value(second)));

@@ -12,7 +12,7 @@ type Model = BTreeMap<u64, f64>;
 const OPTIONS: Options = Options {
     retention: 0,
     chunk_size: 48,
-    is_plain: false,
+    is_uncompressed: false,
     policy: Some(Policy::Block),
     ignored_time: 0,
     ignored_value: 0.0,

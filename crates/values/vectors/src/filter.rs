@@ -202,23 +202,23 @@ fn unescape(text: &[u8], only_unicode: bool) -> Cow<'_, [u8]> {
         let digits = text.get(at..at + 6)?.strip_prefix(b"\\u")?;
         digits.iter().try_fold(0, |unit, &digit| Some(unit << 4 | char::from(digit).to_digit(16)? as u16))
     };
-    let (mut plain, mut at) = (Vec::with_capacity(text.len()), 0);
+    let (mut literal, mut at) = (Vec::with_capacity(text.len()), 0);
     while at < text.len() {
         let units = unit(at).into_iter().flat_map(|first| [Some(first), unit(at + 6)]).flatten();
         if let Some(Ok(letter)) = char::decode_utf16(units).next() {
-            plain.extend(letter.encode_utf8(&mut [0; 4]).bytes());
+            literal.extend(letter.encode_utf8(&mut [0; 4]).bytes());
             at += 6 * letter.len_utf16();
         } else if let [b'\\', escaped, ..] = text[at..] {
             let known = b"bfnrt".iter().position(|&letter| letter == escaped);
             match only_unicode {
-                true => plain.extend([b'\\', escaped]),
-                false => plain.push(known.map_or(escaped, |index| b"\x08\x0c\n\r\t"[index])),
+                true => literal.extend([b'\\', escaped]),
+                false => literal.push(known.map_or(escaped, |index| b"\x08\x0c\n\r\t"[index])),
             }
             at += 2;
         } else {
-            plain.push(text[at]);
+            literal.push(text[at]);
             at += 1;
         }
     }
-    Cow::Owned(plain)
+    Cow::Owned(literal)
 }

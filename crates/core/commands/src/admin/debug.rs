@@ -153,7 +153,7 @@ fn reply_buffer(args: Args<'_>) -> Result<Request<'_>> {
 /// Reads the size from which an element of a list gets a node of its own. 0 restores the default.
 fn packed_threshold(text: &[u8]) -> Result<usize> {
     match config::parse_memory(text) {
-        Some(0) => Ok(list::Limits::default().plain_from),
+        Some(0) => Ok(list::Limits::default().unpacked_from),
         Some(bytes @ ..=MOST_PACKED) => Ok(bytes as usize),
         _ => Err(CommandError::bad_packed_threshold()),
     }
@@ -213,7 +213,7 @@ pub fn replicated(args: Args<'_>) -> Option<Args<'_>> {
     (is_debug && matches!(parse(args), Ok(Request::Replicate))).then(|| args.from(2))
 }
 
-/// Reads a plain decimal number as C's `strtod` does: text after the number is ignored, and text without a
+/// Reads an ordinary decimal number as C's `strtod` does: text after the number is ignored, and text without a
 /// number counts as zero.
 fn leading_float(text: &[u8]) -> f64 {
     let text = String::from_utf8_lossy(text);
@@ -272,7 +272,7 @@ fn visit(visit: &mut Visit<'_>, args: Args<'_>, gathered: &mut Gathered) {
             describe(visit, key, gathered, |entry| Some(object::line(entry, config, now_ms)));
         }
         Request::Populate(keys) => keys.make(visit),
-        Request::QuicklistPackedThreshold(bytes) => visit.limits.list.plain_from = bytes,
+        Request::QuicklistPackedThreshold(bytes) => visit.limits.list.unpacked_from = bytes,
         Request::SetActiveExpire(on) => visit.facts.active_expire = on,
         Request::PauseCron(on) => visit.facts.cron_is_paused = on,
         Request::SetDisableDenyScripts(on) => visit.facts.scripts_may_all = on,

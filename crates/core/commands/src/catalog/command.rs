@@ -80,7 +80,7 @@ fn named(cx: &Exec<'_>, name: &[u8]) -> Option<&'static Command> {
 /// Returns the command that a client calls by this name.
 fn find_as_client(config: &Config, name: &[u8]) -> Option<Row> {
     match config.renames().meaning(name) {
-        Name::Plain => Table::standard().find_name(name),
+        Name::Ordinary => Table::standard().find_name(name),
         Name::Of(original) => Table::standard().find_name(original.as_bytes()),
         Name::Hidden => None,
     }

@@ -146,10 +146,10 @@ pub fn needs_all_slots(row: &Command, args: Args<'_>, session: &Session, facts: 
 
 /// Whether any core can answer this command alone. It is an INFO whose sections have no counters of cores.
 pub fn needs_no_counters(row: &Command, args: Args<'_>) -> bool {
-    let is_plain = |name: &[u8]| {
-        ["server", "replication", "cluster"].iter().any(|plain| name.eq_ignore_ascii_case(plain.as_bytes()))
+    let is_simple = |name: &[u8]| {
+        ["server", "replication", "cluster"].iter().any(|simple| name.eq_ignore_ascii_case(simple.as_bytes()))
     };
-    row.name == "info" && args.len() > 1 && args.from(1).iter().all(is_plain)
+    row.name == "info" && args.len() > 1 && args.from(1).iter().all(is_simple)
 }
 
 /// A function that adds a section.
@@ -377,7 +377,7 @@ fn memory(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
     report.field("out_of_memory", u8::from(cx.facts.is_out_of_memory));
     report.field("hidden_keys", totals.hidden_keys);
     report.field("compressed_values", bytes(totals.compressed.values));
-    report.field("compressed_plain_bytes", bytes(totals.compressed.plain));
+    report.field("compressed_plain_bytes", bytes(totals.compressed.uncompressed));
     report.field("compressed_stored_bytes", bytes(totals.compressed.stored));
     report.field("compression_dictionaries", totals.dictionaries);
     report.bytes("process_rss_peak", process.rss_peak);

@@ -56,7 +56,7 @@ const fn restoring(name: &'static str) -> Command {
 /// DUMP key
 fn dump(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    let Some(size) = cx.keys.find(&key).map(|entry| entry.plain_memory()) else {
+    let Some(size) = cx.keys.find(&key).map(|entry| entry.uncompressed_memory()) else {
         reply.null();
         return Ok(());
     };

@@ -5,7 +5,7 @@
 //!     sorted_set.rs    single members: scores, ranks, ZADD, ZREM, ZSCAN
 //!     range.rs         ZRANGE and its many forms, ZCOUNT, ZREMRANGEBY..   a range becomes ranks
 //!     pop.rs           ZPOPMIN, ZMPOP and the commands that wait          either end of the ranks
-//!     algebra.rs       ZUNION, ZINTER, ZDIFF                              several sets, plain ones too
+//!     algebra.rs       ZUNION, ZINTER, ZDIFF                              several sets, ordinary ones too
 //!     random.rs        ZRANDMEMBER
 //! ```
 //!

@@ -119,7 +119,7 @@ impl Patch {
         if !entry.can_be_pinned() || is_due(entry.expiry()) {
             return None;
         }
-        let most = entry.plain_memory() / 4;
+        let most = entry.uncompressed_memory() / 4;
         let budget = &mut Budget(most);
         let parts = match (changes, entry.value()) {
             (_, ValueRef::Hash(hash)) if is_due(hash.next_expiry()) => return None,

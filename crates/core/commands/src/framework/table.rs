@@ -10,9 +10,9 @@
 //! ```
 //!
 //! 1. A row is built by `const` functions, in any order. Whatever follows from something else (categories
-//!    from flags, the plain range and `movablekeys` from key specifications) is derived by Redis's rules
+//!    from flags, the simple range and `movablekeys` from key specifications) is derived by Redis's rules
 //!    and never written out.
-//! 2. Keys are found by the plain range if there is one ([`Command::key_range`]): a few additions. Only
+//! 2. Keys are found by the simple range if there is one ([`Command::key_range`]): a few additions. Only
 //!    commands with `movablekeys` need their specifications read, or have a function that finds their keys.
 
 pub use crate::spec::keys::{Begin, Find, KeyRange, KeySpec, KeysNotFound, at, through};
@@ -21,7 +21,7 @@ pub use state::flags::{Categories, Flags, KeyFlags, Trait};
 use crate::framework::further::Further;
 use crate::framework::patch::Changes;
 use crate::framework::{ClusterExec, ControlExec, Exec, Gathered, ReplicationExec, Visit};
-use crate::spec::keys::plain_range;
+use crate::spec::keys::simple_range;
 use resp::{Args, Reply};
 use state::error::CommandError;
 use state::flags::Traits;
@@ -127,7 +127,7 @@ pub struct Command {
     pub categories: Categories,
     /// Key specifications.
     pub keys: &'static [KeySpec],
-    /// Where keys stand, if they stand in one plain range; derived from `keys`.
+    /// Where keys stand, if they stand in one simple range; derived from `keys`.
     range: KeyRange,
     /// Finds all keys where the specifications do not.
     finder: Option<KeyFinder>,
@@ -220,7 +220,7 @@ impl Command {
     /// Sets the key specifications.
     pub const fn keys(mut self, keys: &'static [KeySpec]) -> Command {
         self.keys = keys;
-        let (range, movable) = plain_range(keys);
+        let (range, movable) = simple_range(keys);
         self.range = range;
         if movable {
             self.flags = self.flags.or(Flags::MOVABLEKEYS);
@@ -445,7 +445,7 @@ impl Command {
         self.flags.has(Flags::WRITE)
     }
 
-    /// Returns the plain range of the keys, as COMMAND INFO shows it. With `movablekeys` there may be other keys.
+    /// Returns the simple range of the keys, as COMMAND INFO shows it. With `movablekeys` there may be other keys.
     #[inline]
     pub const fn key_range(&self) -> KeyRange {
         self.range
@@ -569,7 +569,7 @@ mod tests {
     const RO: &[KeyFlags] = &[KeyFlags::RO, KeyFlags::ACCESS];
 
     #[test]
-    fn a_plain_range_gives_its_keys() {
+    fn a_simple_range_gives_its_keys() {
         const ALL: Command = Command::new("mget", unused).arity(-2).keys(&[through(1, -1, 1, RO)]);
         const PAIRS: Command = Command::new("mset", unused).arity(-3).keys(&[through(1, -1, 2, RO)]);
         const TWO: Command = Command::new("rename", unused).arity(3).keys(&[at(1, RO), at(2, RO)]);

@@ -54,7 +54,7 @@ pub enum Find {
     Unknown,
 }
 
-/// Keys in a plain range of arguments: COMMAND INFO's first key, last key and step.
+/// Keys in a simple range of arguments: COMMAND INFO's first key, last key and step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyRange {
     /// The first key; 0 if there are none.
@@ -155,7 +155,7 @@ impl KeySpec {
 
 /// Returns the range that stands for all specifications, as Redis's `populateCommandLegacyRangeSpec` does, and
 /// whether there may be keys outside of it.
-pub(crate) const fn plain_range(specs: &[KeySpec]) -> (KeyRange, bool) {
+pub(crate) const fn simple_range(specs: &[KeySpec]) -> (KeyRange, bool) {
     let mut range = KeyRange::NONE;
     let mut movable = false;
     let mut i = 0;

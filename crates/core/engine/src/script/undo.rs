@@ -90,7 +90,7 @@ impl Undo {
                 return;
             }
             let entry = keyspace.find(db, key.place, key.bytes);
-            let size = entry.map_or(0, |entry| entry.plain_memory());
+            let size = entry.map_or(0, |entry| entry.uncompressed_memory());
             // Patches that have outgrown their value are followed by a copy, which ends their growth.
             let changes = row.changes.filter(|_| earlier.patched < size && self.patched < MOST);
             match changes.zip(entry).and_then(|(changes, entry)| Patch::before(changes, call, at, entry)) {

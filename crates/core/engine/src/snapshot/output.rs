@@ -142,7 +142,7 @@ impl Output {
     /// Does the same for an entry of a removed table, whose fields need no expiry times in the log.
     pub fn write_entry(&mut self, db: u16, entry: Entry<'_>, compresses: bool) {
         self.writer.set_compresses(compresses && self.config.rdbcompression());
-        self.writer.set_huge(entry.plain_memory() > HUGE);
+        self.writer.set_huge(entry.uncompressed_memory() > HUGE);
         self.write_value(db, entry.key(), entry.expiry(), entry.clock(), entry.value());
     }
 

@@ -131,9 +131,9 @@ impl Walk {
             KEYS,
             |key| written.contains(key),
             |entry| {
-                let is_huge = output.is_huge(entry.plain_memory());
+                let is_huge = output.is_huge(entry.uncompressed_memory());
                 if !is_huge {
-                    walked += entry.plain_memory();
+                    walked += entry.uncompressed_memory();
                     output.write_entry(db, entry, true);
                 }
                 is_huge
@@ -218,9 +218,9 @@ impl Walk {
             let is_changed = self.changed.has_any(db, slot) && self.changed.contains(db, &key());
             match () {
                 () if is_changed || self.skips(db, slot) => {}
-                () if output.is_huge(entry.plain_memory()) => huge.push(entry.key().to_vec()),
+                () if output.is_huge(entry.uncompressed_memory()) => huge.push(entry.key().to_vec()),
                 () => {
-                    walked += entry.plain_memory();
+                    walked += entry.uncompressed_memory();
                     output.write(db, entry, is_step);
                 }
             }

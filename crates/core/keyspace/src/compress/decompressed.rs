@@ -1,4 +1,4 @@
-//! The plain bytes of compressed values, while somebody reads them.
+//! The uncompressed bytes of compressed values, while somebody reads them.
 //!
 //! An [`Entry`] lends the bytes of its value for as long as it borrows the keyspace, and a command may hold several entries. So the
 //! bytes stay here until the keyspace is borrowed mutably.
@@ -16,7 +16,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The plain bytes of compressed values.
+/// The uncompressed bytes of compressed values.
 pub(crate) struct Decompressed {
     learner: Arc<Learner>,
     /// Most commands read one value.
@@ -42,10 +42,10 @@ impl Decompressed {
         Entry { record, decompressed: Some(self) }
     }
 
-    /// Returns the plain bytes of a compressed value.
+    /// Returns the uncompressed bytes of a compressed value.
     pub fn of(&self, record: Record) -> &[u8] {
         let read = |mut bytes: Vec<u8>| {
-            record.read_plain(&self.learner.shelf, &mut bytes);
+            record.read_uncompressed(&self.learner.shelf, &mut bytes);
             bytes
         };
         let (first, bytes) = self.first.get_or_init(|| (record, read(self.spare.take())));

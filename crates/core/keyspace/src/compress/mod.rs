@@ -3,12 +3,12 @@
 //! ```text
 //!     a write --> the record gets a tag --> where memory is tight: compressed after the command      (this file)
 //!     a use   --> the tag gets warmer
-//!     a round --> each tag cools, and its value is compressed, made plain, or left                   (walk.rs, recode.rs)
-//!     a read  --> the plain bytes, beside the record                                                 (decompressed.rs)
+//!     a round --> each tag cools, and its value is compressed, made uncompressed, or left                   (walk.rs, recode.rs)
+//!     a read  --> the uncompressed bytes, beside the record                                                 (decompressed.rs)
 //! ```
 //!
 //! 1. Compression changes no value: no watcher, index, log or snapshot hears of it.
-//! 2. Values leave the keyspace plain, except for the nodes of lists and streams, which need no dictionary.
+//! 2. Values leave the keyspace uncompressed, except for the nodes of lists and streams, which need no dictionary.
 //! 3. Until compression is first turned on, each hook costs one comparison.
 
 mod decompressed;
@@ -45,7 +45,7 @@ pub struct Compressed {
     /// The values that are compressed, whole or in part.
     pub values: i64,
     /// The bytes that the compressed parts would take without compression.
-    pub plain: i64,
+    pub uncompressed: i64,
     /// The bytes that they take.
     pub stored: i64,
 }
@@ -53,7 +53,7 @@ pub struct Compressed {
 impl std::ops::AddAssign for Compressed {
     fn add_assign(&mut self, other: Compressed) {
         self.values += other.values;
-        self.plain += other.plain;
+        self.uncompressed += other.uncompressed;
         self.stored += other.stored;
     }
 }
@@ -105,7 +105,7 @@ impl Compression {
         settings.of_values || is_large_list && settings.list_depth > 0
     }
 
-    /// Returns the tag for a plain value that takes the place of one with the tag `old`.
+    /// Returns the tag for an uncompressed value that takes the place of one with the tag `old`.
     fn tag_for(&self, draft: &Draft<'_>, old: Option<Tag>) -> Option<Tag> {
         let (is_candidate, is_list, has_compressed) = match &draft.value {
             NewValue::Large(large @ (Large::List(_) | Large::Stream(_))) => {
@@ -264,7 +264,7 @@ impl Keyspace {
         }
         let is_at_once = policy.is_eager() || is_list && policy.settings().list_depth > 0;
         if !policy.is_eager() {
-            policy.note_plain();
+            policy.note_uncompressed();
         }
         if is_at_once {
             let key = (db, Place { slot, hash: hash(seed, record.key()) });
@@ -283,7 +283,7 @@ impl Keyspace {
         }
     }
 
-    /// To be called before a command opens a key, so that one with many keys does not leave all of them plain.
+    /// To be called before a command opens a key, so that one with many keys does not leave all of them uncompressed.
     #[inline(always)]
     pub(crate) fn compress_within_command(&mut self) {
         if self.compression.written.len() > MOST_WRITTEN {
@@ -291,9 +291,9 @@ impl Keyspace {
         }
     }
 
-    /// Frees the plain copies of compressed values that were read. Who reads many keys outside of a command calls this between them.
+    /// Frees the uncompressed copies of compressed values that were read. Who reads many keys outside of a command calls this between them.
     #[inline]
-    pub fn forget_plain_copies(&mut self) {
+    pub fn forget_uncompressed_copies(&mut self) {
         self.memory.decompressed.clear();
     }
 
@@ -338,10 +338,10 @@ impl Keyspace {
         if seen.has_nodes {
             let until_ns = until_ns.max(compressor.cost_ns) + NODES_NS;
             if !self.compress_ends(place.slot, record, verdict, until_ns) {
-                self.compression.policy.note_plain();
+                self.compression.policy.note_uncompressed();
             }
         } else if verdict == Verdict::Compress {
-            *new_bytes += seen.plain as u64;
+            *new_bytes += seen.uncompressed as u64;
             self.compress(db, place, record, tag);
         }
     }
@@ -352,7 +352,7 @@ impl Keyspace {
         if self.compression.is_active {
             self.memory.decompressed.clear();
             match is_slice || !self.compression.policy.is_eager() {
-                true => self.compression.policy.note_plain(),
+                true => self.compression.policy.note_uncompressed(),
                 false => self.compression.policy.note_use(),
             }
             self.tell_whether_settled();

@@ -18,25 +18,24 @@ impl Keyspace {
     /// Returns what the policy has to know of a value, if that can be compressed.
     pub(super) fn look_at(&self, record: Record, tag: Tag) -> Option<Seen> {
         let (entry, (_, has_nodes)) = (record.entry(), shape_of(record));
-        let (plain, stored) = match (record.header(), record.is_boxed().then(|| entry.value())) {
-            _ if has_nodes => (entry.plain_memory(), entry.memory()),
+        let (uncompressed, stored) = match (record.header(), record.is_boxed().then(|| entry.value())) {
+            _ if has_nodes => (entry.uncompressed_memory(), entry.memory()),
             (Some(header), _) => (header.len, entry.untagged().len()),
             (None, Some(ValueRef::Str(string))) => (string.bytes.len(), string.bytes.len()),
             (None, Some(_)) => return None,
             (None, None) => (entry.untagged().len(), entry.untagged().len()),
         };
-        let is_outdated = plain <= INLINE_MAX && tag.dictionary != self.learner().shelf.current();
-        (has_nodes || tag.state == State::Compressed || self.compression.compressor.takes(plain)).then_some(
-            Seen {
+        let is_outdated = uncompressed <= INLINE_MAX && tag.dictionary != self.learner().shelf.current();
+        (has_nodes || tag.state == State::Compressed || self.compression.compressor.takes(uncompressed))
+            .then_some(Seen {
                 state: tag.state,
                 heat: tag.heat,
-                plain,
+                uncompressed,
                 stored,
                 has_nodes,
                 is_outdated,
                 should_wait: false,
-            },
-        )
+            })
     }
 
     /// Stores a value that a record has already, in another form. Returns the record that has it from now on.
@@ -66,7 +65,7 @@ impl Keyspace {
         record
     }
 
-    /// Gives a record another tag, or none. A value that is compressed as a whole becomes plain.
+    /// Gives a record another tag, or none. A value that is compressed as a whole becomes uncompressed.
     pub(crate) fn retag(&mut self, db: u16, place: Place, record: Record, tag: Option<Tag>) -> Record {
         if let Some(tag) = tag.filter(|_| record.is_tagged() && !record.is_compressed()) {
             record.set_tag(tag);
@@ -81,9 +80,9 @@ impl Keyspace {
         self.rewrite(db, place, record, value, tag)
     }
 
-    /// Returns the record of a value that is plain, because it is about to be changed in place.
+    /// Returns the record of a value that is uncompressed, because it is about to be changed in place.
     #[inline]
-    pub(crate) fn make_plain(&mut self, db: u16, place: Place, record: Record) -> Record {
+    pub(crate) fn make_uncompressed(&mut self, db: u16, place: Place, record: Record) -> Record {
         match record.tag() {
             Some(tag) if tag.state == State::Compressed => {
                 self.retag(db, place, record, Some(Tag { state: State::Young, ..tag }))
@@ -97,26 +96,26 @@ impl Keyspace {
         if self.pins.has(db, place, record) {
             return self.compression.policy.note_use();
         }
-        let Compression { compressor, buffers: [_, plain, stored], .. } = &mut self.compression;
+        let Compression { compressor, buffers: [_, uncompressed, stored], .. } = &mut self.compression;
         let (shelf, entry, mut stored) =
             (&self.memory.node().learner().shelf, record.entry(), std::mem::take(stored));
-        let plain = match record.is_boxed() {
+        let uncompressed = match record.is_boxed() {
             true => entry.string().bytes,
             false if record.is_compressed() => {
-                record.read_plain(shelf, plain);
-                compressor.cost_ns += compression::decompression_ns(plain.len());
-                plain
+                record.read_uncompressed(shelf, uncompressed);
+                compressor.cost_ns += compression::decompression_ns(uncompressed.len());
+                uncompressed
             }
             false => entry.untagged(),
         };
-        let elements = record.read_bytes(plain).length().unwrap_or(0);
+        let elements = record.read_bytes(uncompressed).length().unwrap_or(0);
         stored.clear();
-        Header { len: plain.len(), elements, due: record.due_of_parts() }
+        Header { len: uncompressed.len(), elements, due: record.due_of_parts() }
             .write(record.value_type(), &mut stored);
         let outcome = shelf.with_current(|current| {
             // A long string gains little by a dictionary, and would have to be compressed again with each new one.
-            let dictionary = current.filter(|_| plain.len() <= INLINE_MAX);
-            match compressor.compress(plain, dictionary, tag.effort, &mut stored) {
+            let dictionary = current.filter(|_| uncompressed.len() <= INLINE_MAX);
+            match compressor.compress(uncompressed, dictionary, tag.effort, &mut stored) {
                 true => Some((
                     State::Compressed,
                     dictionary.map_or(Some(DictionaryId::NONE), Dictionary::add_user)?,
@@ -130,7 +129,7 @@ impl Keyspace {
             }
             Some(tag) => _ = self.retag(db, place, record, Some(tag)),
             // The dictionary has just been retired.
-            None => self.compression.policy.note_plain(),
+            None => self.compression.policy.note_uncompressed(),
         }
         if stored.capacity() <= BUFFER_KEPT {
             self.compression.buffers[2] = stored;

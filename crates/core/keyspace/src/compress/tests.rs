@@ -91,7 +91,7 @@ impl Node {
             let savings = entry.savings();
             sum += Compressed {
                 values: (savings.stored > 0).into(),
-                plain: savings.plain,
+                uncompressed: savings.uncompressed,
                 stored: savings.stored,
             };
         });
@@ -101,10 +101,10 @@ impl Node {
 
 #[test]
 #[cfg_attr(miri, ignore = "zstd is C")]
-fn cold_values_shrink_and_read_as_before_and_hot_ones_become_plain() {
+fn cold_values_shrink_and_read_as_before_and_hot_ones_become_uncompressed() {
     let mut node = Node::with_sessions(3000);
-    let Compressed { plain, stored, .. } = node.keys.compressed();
-    assert!(stored * 3 < plain, "{stored} of {plain}");
+    let Compressed { uncompressed, stored, .. } = node.keys.compressed();
+    assert!(stored * 3 < uncompressed, "{stored} of {uncompressed}");
     assert!((0..3000).all(|number| node.get(&format!("session:{number}")) == session(number)));
     (0..100).for_each(|_| _ = node.get("session:7"));
     node.rounds(1);
@@ -116,7 +116,7 @@ fn cold_values_shrink_and_read_as_before_and_hot_ones_become_plain() {
 
 #[test]
 #[cfg_attr(miri, ignore = "zstd is C")]
-fn values_that_are_new_or_expire_soon_or_do_not_shrink_stay_plain() {
+fn values_that_are_new_or_expire_soon_or_do_not_shrink_stay_uncompressed() {
     let mut node = Node::with_sessions(3000);
     let random: Vec<u8> = (0..200).flat_map(|at| mixed(at).to_le_bytes()).collect();
     node.set("random", &random);
@@ -190,7 +190,7 @@ fn a_full_node_does_not_grow_by_deletions_pops_and_expiring_fields() {
     (0..60_000).for_each(|number| node.push(&format!("list:{}", number % 500), &session(number)));
     node.rounds(4);
     let before = node.keys.used_memory();
-    assert!(node.keys.compressed().plain > 3 * node.keys.compressed().stored);
+    assert!(node.keys.compressed().uncompressed > 3 * node.keys.compressed().stored);
     for number in 0..2000 {
         node.command(&format!("hash:{number}"), |view, key| {
             view.edit::<Hash>(key).expect("a hash").remove(b"a", 0)
@@ -229,7 +229,10 @@ fn the_depth_alone_compresses_the_inner_nodes_of_lists_as_they_are_pushed() {
     (0..5000).for_each(|number| node.push("queue", &session(number)));
     node.set("string", &session(1).repeat(9));
     let saved = node.keys.compressed();
-    assert!(saved.plain > 4 * saved.stored && saved.plain > 4800 * session(0).len() as i64, "{saved:?}");
+    assert!(
+        saved.uncompressed > 4 * saved.stored && saved.uncompressed > 4800 * session(0).len() as i64,
+        "{saved:?}"
+    );
     node.rounds(3);
     assert_eq!((node.keys.compressed(), node.keys.dictionaries()), (saved, 0));
     node.command("queue", |view, key| {

@@ -111,7 +111,7 @@ impl Keyspace {
     pub(super) fn look_at_dictionary(&mut self) {
         let changes = self.learner().shelf.changes();
         if std::mem::replace(&mut self.compression.walk.changes, changes) != changes {
-            self.compression.policy.note_plain();
+            self.compression.policy.note_uncompressed();
             self.compression.walk.hurry();
         }
     }
@@ -277,23 +277,23 @@ impl Keyspace {
         let is_wanted = self.compression.is_wanted(shape_of(record).0);
         round.has_met_tags |= record.is_tagged();
         // A value that is older than the setting counts as cold.
-        let Some(tag) = record.tag().or(is_wanted.then(|| Tag::new(State::Plain))) else { return };
+        let Some(tag) = record.tag().or(is_wanted.then(|| Tag::new(State::Uncompressed))) else { return };
         let Some(mut seen) = self.look_at(record, tag) else { return };
         if !seen.has_nodes {
             self.offer_sample(round, place, record, &seen);
             let is_learning =
                 self.learner().is_busy() && self.learner().shelf.current() == DictionaryId::NONE;
             let expires_soon = record.expiry().is_some_and(|at| at < self.compression.walk.now_ms + SOON_MS);
-            seen.should_wait = expires_soon || is_learning && seen.plain <= INLINE_MAX;
+            seen.should_wait = expires_soon || is_learning && seen.uncompressed <= INLINE_MAX;
         }
         let verdict = self.compression.policy.judge(seen, is_wanted, round.ages);
         let state = match verdict {
             Verdict::Leave(state) => state,
             Verdict::Decompress | Verdict::KeepEnds => State::Hot,
-            Verdict::Compress | Verdict::Release => State::Plain,
+            Verdict::Compress | Verdict::Release => State::Uncompressed,
         };
         if tag.state == State::Young && state != State::Young && !seen.has_nodes {
-            self.compression.new_bytes += seen.plain as u64;
+            self.compression.new_bytes += seen.uncompressed as u64;
         }
         let tag = Tag { state, heat: if round.ages { tag.heat.cooled() } else { tag.heat }, ..tag };
         if seen.has_nodes {
@@ -314,17 +314,19 @@ impl Keyspace {
 
     /// Gives the learner a value if it wants it.
     fn offer_sample(&mut self, round: &mut Round, place: Place, record: Record, seen: &Seen) {
-        let Some(sampling) = round.sampling.as_mut().filter(|_| seen.plain <= INLINE_MAX) else { return };
-        sampling.passed += seen.plain as u64;
-        let (learner, plain) = (self.memory.node().learner(), &mut self.compression.buffers[1]);
+        let Some(sampling) = round.sampling.as_mut().filter(|_| seen.uncompressed <= INLINE_MAX) else {
+            return;
+        };
+        sampling.passed += seen.uncompressed as u64;
+        let (learner, uncompressed) = (self.memory.node().learner(), &mut self.compression.buffers[1]);
         if let Some(draw) = learner.draw(sampling, place.hash).filter(|_| !record.is_boxed()) {
-            record.read_plain(&learner.shelf, plain);
-            learner.add_sample(sampling, draw, plain);
-            self.compression.compressor.cost_ns += compression::decompression_ns(plain.len());
+            record.read_uncompressed(&learner.shelf, uncompressed);
+            learner.add_sample(sampling, draw, uncompressed);
+            self.compression.compressor.cost_ns += compression::decompression_ns(uncompressed.len());
         }
     }
 
-    /// Goes on with the nodes of a list or stream, unless its key has gone or the node has no more room for plain ones.
+    /// Goes on with the nodes of a list or stream, unless its key has gone or the node has no more room for uncompressed ones.
     fn go_on_within(&mut self, round: &mut Round, until_ns: u64, home: impl Fn(Slot) -> bool) {
         let Some((db, place, verdict, mut recoding)) = round.within.take() else { return };
         let room = self.compression.policy.room();

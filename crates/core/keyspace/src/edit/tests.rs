@@ -1,4 +1,4 @@
-//! Random changes of collections under keys and of plain ones must give the same results, whatever happens
+//! Random changes of collections under keys and of simple ones must give the same results, whatever happens
 //! to their records.
 
 use super::*;
@@ -8,7 +8,7 @@ use datatypes::list::{End, Limits, List, ListRef};
 use datatypes::set::Set;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-const LIMITS: Limits = Limits { listpack_size: -1, plain_from: 1 << 30 };
+const LIMITS: Limits = Limits { listpack_size: -1, unpacked_from: 1 << 30 };
 
 fn keyspace() -> Keyspace {
     Keyspace::new(Setup { core: 0, cores: 2, databases: 2, hash_seed: 5 })
@@ -48,7 +48,7 @@ fn a_collection_that_shrinks_vacates_what_it_frees() {
 /// Lists grow beyond their records and shrink back to nothing. They are moved, copied, lent and given
 /// expiries.
 #[test]
-fn lists_agree_with_plain_ones() {
+fn lists_agree_with_simple_ones() {
     let (mut state, mut was_large) = (7, false);
     let (mut keys, mut other) = two_cores(keyspace().setup());
     let mut model = BTreeMap::<String, (VecDeque<Vec<u8>>, Option<u64>)>::new();

@@ -1,4 +1,4 @@
-//! Expired fields of hashes, compared with a plain model. The expiry of whole keys is tested in the
+//! Expired fields of hashes, compared with a simple model. The expiry of whole keys is tested in the
 //! keyspace's own tests.
 
 use super::*;

@@ -1,7 +1,7 @@
 //! The tag of a record whose value compression looks after, and the header of a compressed value.
 //!
 //! ```text
-//!     value        | tag 2 | plain bytes |            a boxed value has only the tag here
+//!     value        | tag 2 | uncompressed bytes |            a boxed value has only the tag here
 //!                  | tag 2 | length | [elements] | [next expiry 8] | frame |
 //!     tag          type 3 bits | state 3 bits | thorough | used       heat 4 bits | dictionary 4 bits
 //! ```
@@ -53,7 +53,7 @@ impl Tag {
 /// What is known of a compressed value without its bytes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Header {
-    /// The length of the plain bytes.
+    /// The length of the uncompressed bytes.
     pub len: usize,
     /// The elements of a collection.
     pub elements: usize,
@@ -140,9 +140,9 @@ impl Record {
         self.header().map_or(Savings::default(), |header| Savings::of(header.len, self.parts().value_len))
     }
 
-    /// Replaces the contents of a vector by the plain bytes of a value that lies in the record.
+    /// Replaces the contents of a vector by the uncompressed bytes of a value that lies in the record.
     #[inline]
-    pub(crate) fn read_plain(self, shelf: &Shelf, into: &mut Vec<u8>) {
+    pub(crate) fn read_uncompressed(self, shelf: &Shelf, into: &mut Vec<u8>) {
         match self.tag() {
             Some(Tag { state: State::Compressed, dictionary, .. }) => {
                 let ((header, frame), entry) = (self.read_header(), self.entry());

@@ -33,7 +33,7 @@ impl HugeSlots {
         }
         let (keyspace, node, mut marks) = (&engine.keyspace, &engine.facts().node, None);
         let is_huge = |memory| Snapshots::is_huge(node.scale, memory);
-        let listed = keyspace.biggest().filter(|big| is_huge(big.entry.plain_memory()));
+        let listed = keyspace.biggest().filter(|big| is_huge(big.entry.uncompressed_memory()));
         let all = is_huge(keyspace.most_unlisted()).then_some(None);
         for slot in listed.map(|big| Some(slot::slot_of(big.key))).chain(all) {
             marks.get_or_insert_with(|| Marks::new(&node.huge_slots)).add(slot);

@@ -187,7 +187,7 @@ impl Moving {
         let (keyspace, args) = (&cx.engine.keyspace, batch.commands.args(batch.next));
         let here = self.keys.iter().filter(|&&(slot, _)| cx.is_home(slot)).map(|&(_, at)| args.get(at));
         let entries = here.filter_map(|key| keyspace.find(batch.session.db, keyspace.locate(key), key));
-        (self.entered_on, self.bytes) = (cx.core, entries.map(|entry| entry.plain_memory()).sum());
+        (self.entered_on, self.bytes) = (cx.core, entries.map(|entry| entry.uncompressed_memory()).sum());
         Action::AwaitRoom
     }
 
@@ -328,7 +328,7 @@ fn parcel_of(engine: &Engine, db: u16, key: &Key<'_>) -> Option<Parcel> {
     if entry.expiry().is_some_and(|at| at < now_ms) {
         return None;
     }
-    let payload = match entry.plain_memory() > STEPS_FROM && entry.can_be_pinned() {
+    let payload = match entry.uncompressed_memory() > STEPS_FROM && entry.can_be_pinned() {
         true => Vec::new(),
         false => {
             let mut dumping = Dumping::new();

@@ -11,7 +11,7 @@ use keyspace::{Room, Source};
 /// For so long after an eviction, a node counts as a full cache.
 const EVICTING_MS: u64 = 60_000;
 
-/// What a core knows of the room for plain values.
+/// What a core knows of the room for uncompressed values.
 #[derive(Debug, Default)]
 pub(crate) struct ValueRoom {
     evicting_until_ms: u64,

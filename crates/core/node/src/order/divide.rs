@@ -206,7 +206,7 @@ impl Core {
         from: usize,
     ) -> (u64, usize) {
         let session = &connection.session;
-        let is_plain = session.stream.is_none()
+        let is_ordinary = session.stream.is_none()
             && session.transaction.is_none()
             && session.reply_mode == ReplyMode::On
             && !session.asking
@@ -216,7 +216,7 @@ impl Core {
             && session.monitor.is_none()
             // While a script runs, lines for monitors wait for its end.
             && !(self.engine.effects().is_monitored() && self.engine.has_script());
-        if !is_plain || self.roles.holds.await_entries() {
+        if !is_ordinary || self.roles.holds.await_entries() {
             return (0, from);
         }
         let is_calm = self.is_calm();

@@ -37,7 +37,7 @@ fn cost_of(
         let (key, place) = (args.get(at), keyspace.locate(args.get(at)));
         is_free &= is_free_slot(place.slot);
         if is_free && !row.flags.has(Flags::FAST) {
-            cost += keyspace.find(db, place, key).map_or(0, |entry| entry.plain_memory());
+            cost += keyspace.find(db, place, key).map_or(0, |entry| entry.uncompressed_memory());
         }
     });
     is_free.then_some(cost)

@@ -573,7 +573,7 @@ pub(super) struct Function<T> {
 }
 
 impl<T> Function<T> {
-    /// Names a function. It must be a plain function, not a closure with values.
+    /// Names a function. It must be an ordinary function, not a closure with values.
     pub(super) const fn new<F>(name: &'static str, _function: F) -> Self
     where
         F: Fn(&mut Stack<'_>, &T) -> Outcome + Copy + 'static,

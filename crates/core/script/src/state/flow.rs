@@ -19,7 +19,7 @@ pub(super) type Fields = HashMap<Vec<u8>, Value>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Value {
     /// It holds no lasting table.
-    Plain,
+    Ordinary,
     /// It may hold a lasting table. One with a single level contains no table. `number` tells which table it is, if that is known.
     Table { levels: u8, number: Option<u16> },
     /// It holds this global.
@@ -56,7 +56,7 @@ impl Value {
             Some(b"type") => Builtin::ToString,
             Some(b"table") => Builtin::TableLibrary,
             Some(b"cjson") => Builtin::JsonLibrary,
-            _ => return Value::Plain,
+            _ => return Value::Ordinary,
         })
     }
 
@@ -64,7 +64,7 @@ impl Value {
     fn element(self) -> Value {
         match self {
             Value::Table { levels: levels @ 2.., .. } => Value::Table { levels: levels - 1, number: None },
-            _ => Value::Plain,
+            _ => Value::Ordinary,
         }
     }
 
@@ -72,7 +72,7 @@ impl Value {
     fn field(self, name: &[u8], tables: &[Fields]) -> Value {
         match (self, name) {
             (Value::Table { number: Some(number), .. }, _) => {
-                tables[usize::from(number)].get(name).copied().unwrap_or(Value::Plain)
+                tables[usize::from(number)].get(name).copied().unwrap_or(Value::Ordinary)
             }
             (Value::Builtin(Builtin::TableLibrary), b"concat")
             | (Value::Builtin(Builtin::JsonLibrary), b"encode") => Value::Builtin(Builtin::ToString),
@@ -91,7 +91,7 @@ impl Value {
                 Value::Table { levels: a.max(b), number: None }
             }
             (table @ Value::Table { .. }, _) | (_, table @ Value::Table { .. }) => table,
-            _ => Value::Plain,
+            _ => Value::Ordinary,
         })
     }
 }
@@ -104,7 +104,7 @@ pub(super) fn check(
     budget: &mut Budget,
 ) -> Checked {
     let mut before: Vec<Option<Registers>> = vec![None; code.instructions.len()];
-    before[0] = Some(Registers(vec![Value::Plain; code.registers]));
+    before[0] = Some(Registers(vec![Value::Ordinary; code.registers]));
     let mut changed = BTreeSet::from([0]);
     while let Some(at) = changed.pop_first() {
         budget.spend(code.registers)?;
@@ -152,7 +152,7 @@ impl Registers {
             (instruction.op().expect("it was checked"), (at + 1).checked_add_signed(instruction.jump()));
         match op {
             Op::Move => self.set(a, self.get(b))?,
-            Op::GetUpvalue => self.set(a, upvalues[b].unwrap_or(Value::Plain))?,
+            Op::GetUpvalue => self.set(a, upvalues[b].unwrap_or(Value::Ordinary))?,
             Op::GetGlobal => self.set(a, Value::of_global(code.string(instruction.wide())))?,
             Op::GetTable => {
                 self.give_away([c])?;
@@ -160,9 +160,9 @@ impl Registers {
                 self.set(a, name.map_or(self.get(b).element(), |name| self.get(b).field(name, tables)))?
             }
             Op::LoadConstant | Op::LoadBool | Op::NewTable | Op::Not | Op::Length => {
-                self.set(a, Value::Plain)?
+                self.set(a, Value::Ordinary)?
             }
-            Op::LoadNil => (a..=b).try_for_each(|register| self.set(register, Value::Plain))?,
+            Op::LoadNil => (a..=b).try_for_each(|register| self.set(register, Value::Ordinary))?,
             Op::SetGlobal | Op::SetUpvalue => self.give_away([a])?,
             Op::SetTable => self.give_away([a, b, c])?,
             Op::SetList => self.give_away(self.list(a + 1, (b != 0).then_some(b)))?,
@@ -171,16 +171,16 @@ impl Registers {
             Op::Negate => self.compute(a, [b])?,
             Op::Arithmetic => self.compute(a, [b, c])?,
             Op::Concatenate => self.compute(a, b..=c)?,
-            Op::Method => self.compute(a, [b, c]).and_then(|()| self.set(a + 1, Value::Plain))?,
+            Op::Method => self.compute(a, [b, c]).and_then(|()| self.set(a + 1, Value::Ordinary))?,
             Op::ForPrepare | Op::ForLoop => self.compute(a + 3, a..a + 3)?,
             Op::Call => self.call(a, b.checked_sub(1))?,
             Op::IteratorLoop => self.iterate(a)?,
             Op::Vararg => {
-                self.list(a, b.checked_sub(1)).try_for_each(|register| self.set(register, Value::Plain))?
+                self.list(a, b.checked_sub(1)).try_for_each(|register| self.set(register, Value::Ordinary))?
             }
             Op::Close => self.forget_from(a),
             Op::Closure => {
-                self.set(a, Value::Plain)?;
+                self.set(a, Value::Ordinary)?;
                 let captures = &code.instructions[at + 1..][..code.inner[instruction.wide()].upvalues];
                 for capture in captures.iter().filter(|capture| capture.op() == Some(Op::Move)) {
                     let register = capture.operands()[1];
@@ -228,7 +228,7 @@ impl Registers {
 
     /// Returns the value of an operand.
     fn get(&self, operand: usize) -> Value {
-        self.0.get(operand).copied().filter(|value| *value != Value::Captured).unwrap_or(Value::Plain)
+        self.0.get(operand).copied().filter(|value| *value != Value::Captured).unwrap_or(Value::Ordinary)
     }
 
     fn set(&mut self, register: usize, value: Value) -> Checked {
@@ -254,11 +254,11 @@ impl Registers {
     /// Runs an operation whose operands a metamethod may get.
     fn compute(&mut self, result: usize, operands: impl IntoIterator<Item = usize>) -> Checked {
         self.give_away(operands)?;
-        self.set(result, Value::Plain)
+        self.set(result, Value::Ordinary)
     }
 
     /// Notes that no variable has the registers from this one on.
     fn forget_from(&mut self, first: usize) {
-        self.0.iter_mut().skip(first).for_each(|value| *value = Value::Plain);
+        self.0.iter_mut().skip(first).for_each(|value| *value = Value::Ordinary);
     }
 }

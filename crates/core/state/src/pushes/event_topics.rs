@@ -21,8 +21,8 @@ const OF_EVICTED: u32 = 1 << 5;
 
 /// Returns which of the [`BITS`] a subscription needs.
 pub(crate) fn bits_of(kind: Kind, name: &[u8]) -> u32 {
-    let is_plain = |byte: &&u8| kind == Kind::Channel || !b"*?[]\\".contains(byte);
-    let head = &name[..name.iter().take_while(is_plain).count()];
+    let is_literal = |byte: &&u8| kind == Kind::Channel || !b"*?[]\\".contains(byte);
+    let head = &name[..name.iter().take_while(is_literal).count()];
     let may_begin_with =
         |start: &[u8]| head.starts_with(start) || head.len() < name.len() && start.starts_with(head);
     // A set of characters that is not closed takes all of the rest.

@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_short_and_plain() {
+    fn a_name_is_short_and_simple() {
         let name = |name: &[u8]| StopCause::new(StopKind::Function, name).name().to_owned();
         assert_eq!(name(b"cluster|flushslot"), "cluster|flushslot");
         assert_eq!(name(b"a\r\nb:c,d=\"<\x1b\xff\0"), "a__b_c_d______");

@@ -198,7 +198,7 @@ fn an_fsync_that_is_asked_for_needs_no_further_change() {
     aof.sync();
     assert!(aof.is_urgent() && !aof.is_settled());
     let batch = aof.poll_batch(true, false).expect("an fsync");
-    assert!(batch.records.is_empty() && batch.tells_of_sync && !batch.is_plain());
+    assert!(batch.records.is_empty() && batch.tells_of_sync && !batch.is_simple());
     aof.handle_written(batch.covered, true);
     assert_eq!((aof.fsynced().offset, aof.is_settled()), (1, true));
 }
@@ -223,7 +223,7 @@ fn a_new_history_is_named_between_its_frames() {
     aof.handle_stream(Appended::Renamed(ReplicationId::NONE, 1));
     change(&mut aof, 2);
     let mut batch = aof.poll_batch(false, false).expect("changes");
-    assert!(!batch.is_plain());
+    assert!(!batch.is_simple());
     assert!(matches!(
         batch.records.make_contiguous(),
         [

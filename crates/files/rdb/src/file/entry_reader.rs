@@ -199,7 +199,7 @@ impl EntryReader {
 #[inline]
 fn whole_text(input: &mut Reader<'_>) -> Option<Range<usize>> {
     let start = input.position();
-    if let Ok(StringForm::Plain(length)) = input.string_form() {
+    if let Ok(StringForm::Uncompressed(length)) = input.string_form() {
         let text = input.position();
         if input.take(length).is_ok() {
             return Some(text..text + length);

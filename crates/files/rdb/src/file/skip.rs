@@ -271,7 +271,9 @@ impl Skip {
 /// Reads the prefix of a string. Returns how many bytes follow.
 fn string_bytes(input: &mut Reader<'_>) -> Result<usize, Corrupt> {
     Ok(match input.string_form()? {
-        StringForm::Plain(count) | StringForm::Integer(count) | StringForm::Compressed(count, _) => count,
+        StringForm::Uncompressed(count) | StringForm::Integer(count) | StringForm::Compressed(count, _) => {
+            count
+        }
     })
 }
 

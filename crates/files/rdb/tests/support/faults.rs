@@ -20,8 +20,8 @@ pub fn originals() -> &'static [(u16, Vec<u8>)] {
             payload[..payload.len() - 10].to_vec()
         });
         let mut all: Vec<Vec<u8>> = recorded.chain(kept).collect();
-        let plain: Vec<Vec<u8>> = all.iter().filter_map(|body| uncompressed(body)).collect();
-        all.extend(plain);
+        let simple: Vec<Vec<u8>> = all.iter().filter_map(|body| uncompressed(body)).collect();
+        all.extend(simple);
         all.retain(|body| !body.is_empty() && body.len() <= LONGEST);
         assert!(all.len() > 80);
         let lacking = newer::lacking().into_iter().map(|(version, body, _)| (version, body));

@@ -1,8 +1,8 @@
 //! Estimates what the keys of a snapshot would take in a node, with and without compression.
 //!
-//! 1. Each key is stored for a moment, as a node would store it. That gives its plain size.
+//! 1. Each key is stored for a moment, as a node would store it. That gives its uncompressed size.
 //! 2. A sample of the small values is compressed by the code of a node, with a dictionary that is learned from that sample.
-//! 3. Of a large list or stream, some nodes are compressed. Other large values stay plain.
+//! 3. Of a large list or stream, some nodes are compressed. Other large values stay uncompressed.
 
 use commands::dump::value::to_store;
 use compression::{Compressor, Effort, LONGEST};
@@ -109,18 +109,22 @@ impl Estimate {
 
     /// Returns the line for the operator.
     pub fn describe(&self) -> String {
-        let (plain, compressed) = self.bytes();
-        format!("memory: about {}, or {} with value-compression", HumanBytes(plain), HumanBytes(compressed))
+        let (uncompressed, compressed) = self.bytes();
+        format!(
+            "memory: about {}, or {} with value-compression",
+            HumanBytes(uncompressed),
+            HumanBytes(compressed)
+        )
     }
 }
 
 /// Returns which part of its memory a large value takes when it is compressed.
 fn part_left_of(value: &OwnedValue) -> f64 {
-    let (mut compressor, mut plain, mut stored) = (Compressor::default(), 1, 1);
+    let (mut compressor, mut uncompressed, mut stored) = (Compressor::default(), 1, 1);
     let mut add = |node: &[u8]| {
         let mut frame = Vec::new();
         let has_shrunk = compressor.compress(node, None, Effort::Quick, &mut frame);
-        plain += allocated(node.len());
+        uncompressed += allocated(node.len());
         stored += allocated(if has_shrunk { frame.len() } else { node.len() });
     };
     match value {
@@ -128,7 +132,7 @@ fn part_left_of(value: &OwnedValue) -> f64 {
             for node in list.nodes_from(0).step_by(list.node_count().div_ceil(NODES)) {
                 match node.get() {
                     NodeRef::Packed(listpack) => add(listpack.bytes()),
-                    NodeRef::Plain(element) => add(element),
+                    NodeRef::Unpacked(element) => add(element),
                 }
             }
         }
@@ -138,5 +142,5 @@ fn part_left_of(value: &OwnedValue) -> f64 {
             .for_each(|(_, node)| add(&node)),
         _ => {}
     }
-    stored as f64 / plain as f64
+    stored as f64 / uncompressed as f64
 }

@@ -64,7 +64,7 @@ impl Target {
 
 /// Returns what is to be checked. Fails with a text for the operator if there is nothing.
 pub fn find(path: &Path) -> Result<Vec<Target>, String> {
-    crate::input::refuse_unless_plain(path).map_err(|why| format!("{}: {why}.", path.display()))?;
+    crate::input::refuse_unless_ordinary(path).map_err(|why| format!("{}: {why}.", path.display()))?;
     let kind = fs::metadata(path).map_err(|error| format!("{}: {error}", path.display()))?;
     if !kind.is_dir() {
         let is_manifest = path.as_os_str().as_bytes().ends_with(MANIFEST.as_bytes());

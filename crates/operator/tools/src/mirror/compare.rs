@@ -42,7 +42,7 @@ pub fn run(mut source: Side, mut target: Side, options: &Options) -> Step<ExitCo
         for Compared { key, result } in compared {
             match result?.1 {
                 Some(MISSING) if options.allow_evictions => missing += 1,
-                Some(Difference::Plain(difference)) => tell(&format!("{key} {difference}")),
+                Some(Difference::Simple(difference)) => tell(&format!("{key} {difference}")),
                 _ => {}
             }
         }

@@ -67,7 +67,7 @@ impl Source {
     }
 
     fn of_snapshot(path: &Path, progress: &Progress) -> Result<Source, Box<dyn Error>> {
-        crate::input::refuse_unless_plain(path)?;
+        crate::input::refuse_unless_ordinary(path)?;
         if let Some(hint) = crate::backup::point_to_latest(path) {
             return Err(format!("the directory {hint}").into());
         }

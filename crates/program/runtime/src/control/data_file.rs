@@ -1,4 +1,4 @@
-//! Files that hold a node's data: snapshots and journals. They grow, and are read at any place. These are plain blocking
+//! Files that hold a node's data: snapshots and journals. They grow, and are read at any place. These are ordinary blocking
 //! calls, like those of `files.rs`.
 //!
 //! ```text

@@ -1,4 +1,4 @@
-//! Files of the control plane. Plain blocking calls: from a task they go through `Ctx::spawn_blocking`,
+//! Files of the control plane. Ordinary blocking calls: from a task they go through `Ctx::spawn_blocking`,
 //! which the backend's own files would do for most calls anyway, and at start-up there is no executor yet.
 
 use super::data_file::{rename_file, sync_name};

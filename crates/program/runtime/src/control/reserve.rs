@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_grows_on_a_full_disk_and_is_plain_again_when_there_is_room() {
+    fn a_file_grows_on_a_full_disk_and_is_ordinary_again_when_there_is_room() {
         let world = World::new(1);
         let host = world.add_host();
         for version in b'a'..=b'm' {

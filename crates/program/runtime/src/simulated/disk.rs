@@ -63,7 +63,7 @@ pub(crate) struct Disk {
 }
 
 /// Returns a path without its dots. The working directory is the empty path.
-fn plain(path: &Path) -> PathBuf {
+fn normal(path: &Path) -> PathBuf {
     path.components().filter(|part| *part != Component::CurDir).collect()
 }
 
@@ -156,7 +156,7 @@ impl Disk {
     }
 
     fn file(&self, path: &Path) -> io::Result<Inode> {
-        match self.names.get(&plain(path)) {
+        match self.names.get(&normal(path)) {
             Some(Entry::File(inode)) => Ok(inode),
             Some(Entry::Directory) => Err(error(libc::EISDIR)),
             None => Err(error(libc::ENOENT)),
@@ -164,7 +164,7 @@ impl Disk {
     }
 
     fn directory(&self, path: &Path) -> io::Result<PathBuf> {
-        let path = plain(path);
+        let path = normal(path);
         match self.names.get(&path) {
             Some(Entry::Directory) => Ok(path),
             Some(Entry::File(_)) => Err(error(libc::ENOTDIR)),
@@ -172,9 +172,9 @@ impl Disk {
         }
     }
 
-    /// Returns the plain form of a path. Fails unless its directory is there.
+    /// Returns the normal form of a path. Fails unless its directory is there.
     fn place(&self, path: &Path) -> io::Result<PathBuf> {
-        let path = plain(path);
+        let path = normal(path);
         self.directory(path.parent().ok_or(io::ErrorKind::InvalidInput)?).map(|_| path)
     }
 
@@ -203,7 +203,7 @@ impl Disk {
 
     pub fn create_directory(&mut self, path: &Path) -> io::Result<()> {
         self.begin(Call::AddName)?;
-        if self.names.get(&plain(path)).is_none() {
+        if self.names.get(&normal(path)).is_none() {
             self.take_block()?;
         }
         self.add_name(path, Entry::Directory)
@@ -235,12 +235,12 @@ impl Disk {
             Ok(_) => self.open(path)?,
             Err(_) => self.create(path)?,
         };
-        Ok(self.locked.insert(plain(path)).then_some(inode))
+        Ok(self.locked.insert(normal(path)).then_some(inode))
     }
 
     pub fn kind(&mut self, path: &Path) -> io::Result<Kind> {
         self.begin(Call::Other)?;
-        match self.names.get(&plain(path)).ok_or_else(|| error(libc::ENOENT))? {
+        match self.names.get(&normal(path)).ok_or_else(|| error(libc::ENOENT))? {
             Entry::File(inode) => Ok(Kind::File { length: inode.contents().bytes().len() as u64 }),
             Entry::Directory => Ok(Kind::Directory),
         }
@@ -308,7 +308,7 @@ impl Disk {
             let (inode, to) = (self.file(from)?, self.place(to)?);
             // Linux does nothing if both are names of one file.
             if !self.file(&to).is_ok_and(|other| Arc::ptr_eq(&inode.0, &other.0)) {
-                self.names.change(vec![(plain(from), None), (to, Some(Entry::File(inode)))]);
+                self.names.change(vec![(normal(from), None), (to, Some(Entry::File(inode)))]);
             }
         }
         result
@@ -317,13 +317,13 @@ impl Disk {
     pub fn exchange(&mut self, one: &Path, other: &Path) -> io::Result<()> {
         self.begin(Call::Change)?;
         let (first, second) = (Entry::File(self.file(one)?), Entry::File(self.file(other)?));
-        self.names.change(vec![(plain(one), Some(second)), (plain(other), Some(first))]);
+        self.names.change(vec![(normal(one), Some(second)), (normal(other), Some(first))]);
         Ok(())
     }
 
     pub fn unlink(&mut self, path: &Path) -> io::Result<()> {
         self.begin(Call::Other)?;
-        self.file(path).map(|_| self.names.change(vec![(plain(path), None)]))
+        self.file(path).map(|_| self.names.change(vec![(normal(path), None)]))
     }
 }
 

@@ -147,7 +147,7 @@ impl Client {
         let (config, table) = (self.node.config(), Table::standard());
         let row = table.find(args).ok_or_else(|| table.why_not(args).to_string())?;
         if self.session.user != acl::UserId::NODE
-            && !matches!(config.renames().meaning(args.get(0)), acl::Name::Plain)
+            && !matches!(config.renames().meaning(args.get(0)), acl::Name::Ordinary)
         {
             return Err(format!("NOPERM rename-command hides the '{}' command", row.1.name));
         }

@@ -393,7 +393,7 @@ impl Admin {
         let Some(addresses) = self.addresses.as_ref().filter(|_| self.has_started && !self.is_loading) else {
             return;
         };
-        for (kind, addresses) in [("tcp", &addresses.plain), ("tls", &addresses.tls)] {
+        for (kind, addresses) in [("tcp", &addresses.unencrypted), ("tls", &addresses.tls)] {
             if !addresses.is_empty() {
                 tracing::info!("Ready to accept connections {kind}");
             }

@@ -1,4 +1,4 @@
-//! A connection of the control plane: plain TCP, or layers of encryption over it.
+//! A connection of the control plane: cleartext TCP, or layers of encryption over it.
 //!
 //! ```text
 //!     Stream = TCP | a session over a Stream          TCP, TLS over TCP, Noise over TCP, Noise over TLS over TCP
@@ -39,7 +39,7 @@ pub type WriteHalf = futures_lite::io::WriteHalf<Stream>;
 
 /// A connection.
 pub enum Stream {
-    Plain(Box<TcpStream>),
+    Cleartext(Box<TcpStream>),
     Encrypted(Box<Layer>),
 }
 
@@ -47,13 +47,13 @@ pub enum Stream {
 pub struct Layer {
     below: Stream,
     cipher: SharedCipher,
-    /// Plain text that has arrived, and how much of it has been read.
+    /// Cleartext that has arrived, and how much of it has been read.
     received: (Vec<u8>, usize),
 }
 
 impl From<TcpStream> for Stream {
     fn from(stream: TcpStream) -> Stream {
-        Stream::Plain(Box::new(stream))
+        Stream::Cleartext(Box::new(stream))
     }
 }
 
@@ -90,11 +90,11 @@ impl Stream {
     /// Undoes [`Stream::resume_tls`], for a core. Fails if bytes have not been read, or if the stream has another layer.
     pub fn into_parts(self) -> io::Result<(TcpStream, Option<tls::Session>)> {
         let layer = match self {
-            Stream::Plain(socket) => return Ok((*socket, None)),
+            Stream::Cleartext(socket) => return Ok((*socket, None)),
             Stream::Encrypted(layer) => *layer,
         };
         match (layer.below, layer.cipher.into_tls(), layer.received) {
-            (Stream::Plain(socket), Some(session), (plain, read)) if read == plain.len() => {
+            (Stream::Cleartext(socket), Some(session), (cleartext, read)) if read == cleartext.len() => {
                 Ok((*socket, Some(session)))
             }
             _ => Err(io::Error::other("it has sent something that nobody has asked for")),
@@ -109,7 +109,7 @@ impl Stream {
     /// Fails if the CA of the other side has been revoked.
     pub fn check_trust(&mut self) -> io::Result<()> {
         match self {
-            Stream::Plain(_) => Ok(()),
+            Stream::Cleartext(_) => Ok(()),
             Stream::Encrypted(layer) => {
                 layer.cipher.lock().session.check_trust().and_then(|()| layer.below.check_trust())
             }
@@ -139,7 +139,7 @@ impl Stream {
     /// Returns a handle by which other threads can write. There is none under two layers, or without a free descriptor.
     pub fn outlet(&self) -> Option<Outlet> {
         let cipher = match self {
-            Stream::Plain(_) => None,
+            Stream::Cleartext(_) => None,
             Stream::Encrypted(layer) if layer.below.is_encrypted() => return None,
             Stream::Encrypted(layer) => Some(layer.cipher.clone()),
         };
@@ -153,7 +153,7 @@ impl Stream {
 
     fn socket(&self) -> &TcpStream {
         match self {
-            Stream::Plain(socket) => socket,
+            Stream::Cleartext(socket) => socket,
             Stream::Encrypted(layer) => layer.below.socket(),
         }
     }
@@ -166,14 +166,14 @@ impl Stream {
         }))
     }
 
-    /// Exchanges bytes until the session is established. Returns the plain text that has come with the last of them.
+    /// Exchanges bytes until the session is established. Returns the cleartext that has come with the last of them.
     /// The session bounds the bytes that it takes.
     async fn shake_hands(&mut self, session: &mut dyn Session) -> io::Result<Vec<u8>> {
-        let (mut buffer, mut plain) = (vec![0; HANDSHAKE_READ], Vec::new());
+        let (mut buffer, mut cleartext) = (vec![0; HANDSHAKE_READ], Vec::new());
         loop {
             self.write_all(&session.encrypt(&[])?).await?;
             if session.is_established() {
-                return Ok(plain);
+                return Ok(cleartext);
             }
             if session.is_closed() {
                 return Err(session.error_at_end());
@@ -185,7 +185,7 @@ impl Stream {
                 }
                 other => other?,
             };
-            if let Err(error) = session.handle_bytes(&buffer[..length], &mut plain) {
+            if let Err(error) = session.handle_bytes(&buffer[..length], &mut cleartext) {
                 // The output tells the other side why.
                 let _ = self.write_all(&session.encrypt(&[])?).await;
                 return Err(error);
@@ -211,9 +211,9 @@ impl Layer {
     }
 
     fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
-        let (plain, read) = &mut self.received;
-        while *read == plain.len() {
-            plain.clear();
+        let (cleartext, read) = &mut self.received;
+        while *read == cleartext.len() {
+            cleartext.clear();
             *read = 0;
             if self.cipher.lock().session.is_closed() {
                 return Poll::Ready(Ok(0));
@@ -221,24 +221,24 @@ impl Layer {
             // The caller's buffer holds the encrypted bytes for a moment.
             match ready!(Pin::new(&mut self.below).poll_read(cx, buffer))? {
                 0 => return Poll::Ready(Ok(0)),
-                length => self.cipher.lock().session.handle_bytes(&buffer[..length], plain)?,
+                length => self.cipher.lock().session.handle_bytes(&buffer[..length], cleartext)?,
             }
         }
-        let length = buffer.len().min(plain.len() - *read);
-        buffer[..length].copy_from_slice(&plain[*read..*read + length]);
+        let length = buffer.len().min(cleartext.len() - *read);
+        buffer[..length].copy_from_slice(&cleartext[*read..*read + length]);
         *read += length;
         Poll::Ready(Ok(length))
     }
 
-    fn poll_write(&mut self, cx: &mut Context<'_>, plain: &[u8]) -> Poll<io::Result<usize>> {
-        self.cipher.lock().poll_write(plain, |bytes| Pin::new(&mut self.below).poll_write(cx, bytes))
+    fn poll_write(&mut self, cx: &mut Context<'_>, cleartext: &[u8]) -> Poll<io::Result<usize>> {
+        self.cipher.lock().poll_write(cleartext, |bytes| Pin::new(&mut self.below).poll_write(cx, bytes))
     }
 }
 
 impl AsyncRead for Stream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         match self.get_mut() {
-            Stream::Plain(socket) => Pin::new(socket).poll_read(cx, buffer),
+            Stream::Cleartext(socket) => Pin::new(socket).poll_read(cx, buffer),
             Stream::Encrypted(layer) => {
                 layer.poll_trusted(Half::Reading, cx, |layer, cx| layer.poll_read(cx, buffer))
             }
@@ -249,7 +249,7 @@ impl AsyncRead for Stream {
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         match self.get_mut() {
-            Stream::Plain(socket) => Pin::new(socket).poll_write(cx, bytes),
+            Stream::Cleartext(socket) => Pin::new(socket).poll_write(cx, bytes),
             Stream::Encrypted(_) if bytes.is_empty() => Poll::Ready(Ok(0)),
             Stream::Encrypted(layer) => {
                 layer.poll_trusted(Half::Writing, cx, |layer, cx| layer.poll_write(cx, bytes))
@@ -263,7 +263,7 @@ impl AsyncWrite for Stream {
 
     fn poll_close(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
-            Stream::Plain(socket) => Pin::new(socket).poll_close(cx),
+            Stream::Cleartext(socket) => Pin::new(socket).poll_close(cx),
             Stream::Encrypted(layer) => Pin::new(&mut layer.below).poll_close(cx),
         }
     }

@@ -126,7 +126,7 @@ pub struct State {
     /// The clients of the plain port that another node serves.
     relays: relays::Relayed,
     /// The buffer into which connections with TLS decrypt.
-    plain: Vec<u8>,
+    cleartext: Vec<u8>,
     stopping_since_us: Option<u64>,
     /// When the next tick is due, on the monotonic clock; 0 before the first.
     tick_at_us: u64,
@@ -622,7 +622,7 @@ impl App {
     }
 
     #[inline]
-    fn on_plain(&mut self, io: &mut dyn Io, conn: ConnId, bytes: &[u8]) {
+    fn on_cleartext(&mut self, io: &mut dyn Io, conn: ConnId, bytes: &[u8]) {
         if self.state.relays.all.has(conn.to_u64()) {
             self.load_watch.iter_mut().for_each(LoadWatch::note_relayed);
             self.state.relays.all.handle_received(conn.to_u64(), bytes, io.now().mono_us);
@@ -663,7 +663,7 @@ impl CoreApp for App {
         } else if self.handshakes.has(conn) {
             self.handshakes.handle_received(io, conn, bytes);
         } else {
-            self.on_plain(io, conn, bytes);
+            self.on_cleartext(io, conn, bytes);
         }
     }
 

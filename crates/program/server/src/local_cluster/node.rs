@@ -209,8 +209,8 @@ fn spawn(arguments: &[OsString], log: &Path) -> Result<Child, Box<dyn Error>> {
 
 /// Returns an argument in the quotes that a shell needs to read it, if any.
 pub fn quoted(argument: &str) -> String {
-    let plain = |c: char| c.is_alphanumeric() || "-_./:,+=@%".contains(c);
-    match !argument.is_empty() && argument.chars().all(plain) {
+    let literal = |c: char| c.is_alphanumeric() || "-_./:,+=@%".contains(c);
+    match !argument.is_empty() && argument.chars().all(literal) {
         true => argument.to_owned(),
         false => format!("'{}'", argument.replace('\'', r"'\''")),
     }

@@ -44,10 +44,10 @@ impl ClientKind {
     ];
 
     /// Returns the one of a node's two ports that is for this kind. As in Redis, that is 0 if the node has no such port.
-    pub fn port(self, plain: u16, tls: u16) -> u16 {
+    pub fn port(self, unencrypted: u16, tls: u16) -> u16 {
         match self.is_tls {
             true => tls,
-            false => plain,
+            false => unencrypted,
         }
     }
 }

@@ -148,14 +148,14 @@ mod tests {
     fn a_stored_message_is_read_and_written_back() {
         let ports = CorePorts::decode(STORED);
         assert_eq!(ports.encode(), STORED);
-        let [plain, _, tls, _] = ClientKind::ALL;
+        let [unencrypted, _, tls, _] = ClientKind::ALL;
         for slot in Slot::all() {
             assert_eq!(
                 ports.of_slot(slot, tls),
                 Some(18000 + slot.get() / 128 % 3),
                 "that needs a new version"
             );
-            assert_eq!(ports.of_slot(slot, plain), None);
+            assert_eq!(ports.of_slot(slot, unencrypted), None);
         }
     }
 

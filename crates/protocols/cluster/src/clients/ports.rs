@@ -1,9 +1,9 @@
-//! The two client ports of a node, one for plain connections and one for TLS, and which of them is used for what.
+//! The two client ports of a node, one for unencrypted connections and one for TLS, and which of them is used for what.
 //!
 //! ```text
 //!                        `port` on the bus   `other_port` on the bus
-//!     tls-cluster no     plain               TLS
-//!     tls-cluster yes    TLS                 plain
+//!     tls-cluster no     unencrypted               TLS
+//!     tls-cluster yes    TLS                 unencrypted
 //! ```
 //!
 //! The node table and nodes.conf have both ports under their own names, whatever `tls-cluster` says.
@@ -15,10 +15,10 @@ use crate::membership::nodes::Node;
 
 impl Settings {
     /// Turns the plain port and the TLS port into `port` and `other_port` of a message.
-    pub(crate) fn ports_for_bus(&self, plain: u16, tls: u16) -> (u16, u16) {
+    pub(crate) fn ports_for_bus(&self, unencrypted: u16, tls: u16) -> (u16, u16) {
         match self.tls_cluster {
-            true => (tls, plain),
-            false => (plain, tls),
+            true => (tls, unencrypted),
+            false => (unencrypted, tls),
         }
     }
 

@@ -156,7 +156,7 @@ impl Cluster {
             return Err(Some("it has missed writes of its primary (cluster-stale-failover)".to_owned()));
         }
         // 10. The primary has sent the candidate nothing since a write that it does not know (`stopped.rs`). FORCEACK is no
-        // exception: Redis and Valkey also set it after a plain CLUSTER FAILOVER that has been denied.
+        // exception: Redis and Valkey also set it after an ordinary CLUSTER FAILOVER that has been denied.
         if request.offset < self.stopped.needed_by(node) {
             return Err(Some("its primary has stopped it at a write that it does not know".to_owned()));
         }

@@ -193,7 +193,7 @@ fn commands_are_renamed_line_by_line() {
     let config =
         load("rename-command GET tmp\nrename-command set get\nrename-command TMP \"\"").expect("good");
     let meanings = ["Get", "set", "tmp"].map(|name| config.renames().meaning(name.as_bytes()));
-    assert_eq!(meanings, [Name::Of("set"), Name::Hidden, Name::Plain]);
+    assert_eq!(meanings, [Name::Of("set"), Name::Hidden, Name::Ordinary]);
     assert!(config.renames().is_off("get") && !config.renames().is_off("set"));
 }
 

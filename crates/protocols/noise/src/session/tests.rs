@@ -19,8 +19,8 @@ fn pair() -> (Session, Session) {
 }
 
 fn receive(session: &mut Session, bytes: &[u8]) -> Result<Vec<u8>, Error> {
-    let mut plain = Vec::new();
-    session.handle_bytes(bytes, &mut plain).map(|()| plain)
+    let mut cleartext = Vec::new();
+    session.handle_bytes(bytes, &mut cleartext).map(|()| cleartext)
 }
 
 fn pass(from: &mut Session, to: &mut Session) -> Result<Vec<u8>, Error> {
@@ -36,8 +36,8 @@ fn established() -> (Session, Session) {
     (initiator, responder)
 }
 
-fn record(session: &mut Session, plain: &[u8]) -> Vec<u8> {
-    session.send(plain).expect("it is established");
+fn record(session: &mut Session, cleartext: &[u8]) -> Vec<u8> {
+    session.send(cleartext).expect("it is established");
     session.take_output()
 }
 
@@ -52,14 +52,14 @@ fn the_stored_sample_is_read_and_written() {
 
 #[test]
 fn long_texts_arrive_however_the_bytes_are_cut() {
-    let text: Vec<u8> = (0..2 * MOST_PLAIN + 1).map(|at| at as u8).collect();
+    let text: Vec<u8> = (0..2 * MOST_CLEARTEXT + 1).map(|at| at as u8).collect();
     for piece in [1, 17, 65_537, usize::MAX] {
         let (mut initiator, mut responder) = established();
-        let mut plain = Vec::new();
+        let mut cleartext = Vec::new();
         for bytes in record(&mut initiator, &text).chunks(piece) {
-            assert_eq!(responder.handle_bytes(bytes, &mut plain), Ok(()));
+            assert_eq!(responder.handle_bytes(bytes, &mut cleartext), Ok(()));
         }
-        assert!(plain == text, "pieces of {piece}");
+        assert!(cleartext == text, "pieces of {piece}");
     }
 }
 
@@ -73,7 +73,7 @@ fn both_sides_learn_that_their_secrets_differ() {
 }
 
 #[test]
-fn a_message_of_the_plain_bus_is_refused_with_the_mark() {
+fn a_message_of_the_cleartext_bus_is_refused_with_the_mark() {
     let (mut initiator, mut responder) = pair();
     assert_eq!(receive(&mut responder, b"RCmb"), Err(Error::NoSecret));
     assert_eq!(responder.take_output(), MARK);
@@ -120,11 +120,11 @@ fn a_record_that_is_shorter_than_a_tag_ends_the_session() {
 }
 
 #[test]
-fn no_changed_byte_gives_plain_text() {
+fn no_changed_byte_gives_cleartext_text() {
     for at in 0..FROM_INITIATOR.len() {
-        let (mut bytes, mut plain) = (FROM_INITIATOR.to_vec(), Vec::new());
+        let (mut bytes, mut cleartext) = (FROM_INITIATOR.to_vec(), Vec::new());
         bytes[at] ^= 1;
-        let _ = pair().1.handle_bytes(&bytes, &mut plain);
-        assert_eq!(plain, b"", "byte {at}");
+        let _ = pair().1.handle_bytes(&bytes, &mut cleartext);
+        assert_eq!(cleartext, b"", "byte {at}");
     }
 }

@@ -1,6 +1,6 @@
 //! Runs random commands on JSON documents and sketches in a cluster with shrunk limits, while hosts crash and slots move.
 //!
-//! 1. A sketch has no plain model. But after each calm moment a replica has the very bytes of its primary, whether it has followed
+//! 1. A sketch has no simple model. But after each calm moment a replica has the very bytes of its primary, whether it has followed
 //!    the stream, loaded a snapshot or read its AOF.
 //! 2. A slot that moves, key by key or atomically, arrives with the same payloads.
 

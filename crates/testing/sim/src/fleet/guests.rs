@@ -153,20 +153,20 @@ impl Guest {
     }
 
     fn plan(&mut self, world: &World, channel: &str) {
-        let (key, plain) = (&*self.key, |words: &[&str]| command(words, Meaning::Nothing));
+        let (key, simple) = (&*self.key, |words: &[&str]| command(words, Meaning::Nothing));
         let append = || command(&["APPEND", key, "x"], Meaning::Appended);
         let publish = || command(&["PUBLISH", channel, "x"], Meaning::Published);
         self.planned = match world.random_below(8) {
             0..=1 => {
-                let queued = [&["MULTI"], &["APPEND", key, "x"][..], &["PUBLISH", channel, "x"]].map(plain);
+                let queued = [&["MULTI"], &["APPEND", key, "x"][..], &["PUBLISH", channel, "x"]].map(simple);
                 queued.into_iter().chain([command(&["EXEC"], Meaning::Executed)]).map(|it| vec![it]).collect()
             }
             2 => [vec![command(&["EVALSHA", &self.script, "1", key], Meaning::Appended)]].into(),
-            3 => [vec![append(), plain(&["BLPOP", "none", "nothing", "0.05"]), append()]].into(),
+            3 => [vec![append(), simple(&["BLPOP", "none", "nothing", "0.05"]), append()]].into(),
             4 => [vec![
-                plain(&["MGET", key, "a", "b"]),
+                simple(&["MGET", key, "a", "b"]),
                 append(),
-                plain(&["EXISTS", "c", "d"]),
+                simple(&["EXISTS", "c", "d"]),
                 publish(),
                 append(),
             ]]

@@ -9,7 +9,7 @@
 use super::{Fleet, SECOND_US};
 use runtime::simulated::Crash;
 
-/// The first bytes of each plain message on the bus.
+/// The first bytes of each cleartext message on the bus.
 const SIGNATURE: &[u8] = b"RCmb";
 
 impl Fleet {
@@ -25,7 +25,7 @@ impl Fleet {
         if is_late {
             self.settings.secret = self.new_secret();
             self.tell_secrets();
-            // Until now, the bus was plain.
+            // Until now, the bus was unencrypted.
             self.world.take_heard();
             self.watch_suspicions()?;
         }
@@ -46,7 +46,7 @@ impl Fleet {
         self.final_checks()
     }
 
-    /// Checks that no message has crossed the bus in plain text since the last call.
+    /// Checks that no message has crossed the bus in cleartext since the last call.
     pub(super) fn watch_secrecy(&mut self) -> Result<(), String> {
         match self.world.take_heard().iter().find(|heard| heard.bytes.starts_with(SIGNATURE)) {
             Some(heard) => Err(format!("a message is not encrypted: {:?}", heard.way)),

@@ -139,14 +139,14 @@ impl World {
     /// confined scripts to a list.
     fn put_into_script(&mut self, op: &mut Op, confined: &mut Vec<String>) {
         use Op::*;
-        let is_plain = |op: &Op| {
+        let is_simple = |op: &Op| {
             matches!(op, Get(_) | Set(..) | GetSet(..) | Incr(_) | Append(..) | Rename(..) | RenameNx(..))
                 || matches!(op, MSet(_) | MSetNx(_) | MGet(_) | Del(_) | Exists(_))
         };
         let ops = match op {
-            Transaction(ops) if ops.iter().all(is_plain) && self.random.below(3) == 0 => ops.clone(),
+            Transaction(ops) if ops.iter().all(is_simple) && self.random.below(3) == 0 => ops.clone(),
             Transaction(ops) => return ops.iter_mut().for_each(|op| self.put_into_script(op, confined)),
-            _ if is_plain(op) && self.random.below(3) > 0 => vec![op.clone()],
+            _ if is_simple(op) && self.random.below(3) > 0 => vec![op.clone()],
             _ => return,
         };
         let style = match self.random.below(24) {

@@ -1,4 +1,4 @@
-//! A plain tree of values, and what the writes do to it.
+//! A simple tree of values, and what the writes do to it.
 
 use fastrand::Rng;
 use std::collections::BTreeSet;

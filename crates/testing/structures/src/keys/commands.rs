@@ -81,7 +81,7 @@ impl Keys {
                 _ => self.command(db, name, |view, key, record| {
                     if let (Some(entry), Some(record)) = (view.find(key), record) {
                         record.assert_is(entry);
-                        it.spend(entry.plain_memory());
+                        it.spend(entry.uncompressed_memory());
                     }
                 }),
             }
@@ -134,7 +134,7 @@ impl Keys {
     fn carry(&mut self, from: &[u8], to: &[u8], renames: bool, it: &mut Repeated<'_>) {
         let renames = renames && !self.is_busy(from);
         let carried = self.command(it.db, from, |view, key, record| {
-            it.spend(view.peek(key)?.plain_memory());
+            it.spend(view.peek(key)?.uncompressed_memory());
             match renames {
                 true => view.take(key).zip(record.take()),
                 false => view.peek(key).map(|entry| entry.to_owned_record()).zip(record.clone()),
@@ -160,7 +160,7 @@ impl Keys {
         let options = Options {
             retention: 0,
             chunk_size: 48,
-            is_plain: false,
+            is_uncompressed: false,
             policy: None,
             ignored_time: 0,
             ignored_value: 0.0,

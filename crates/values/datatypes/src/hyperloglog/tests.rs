@@ -1,4 +1,4 @@
-//! Values compared with plain registers, and with bytes that Redis 7.0.15 has written.
+//! Values compared with simple registers, and with bytes that Redis 7.0.15 has written.
 
 use super::*;
 use proptest::prelude::*;

@@ -1,6 +1,6 @@
 //! The elements of a list on the way towards an end.
 //!
-//! An element of a plain node is borrowed. One of a compressed node shares the buffer into which that node was decompressed. So a
+//! An element of an uncompressed node is borrowed. One of a compressed node shares the buffer into which that node was decompressed. So a
 //! walk over a long list holds one such buffer at a time.
 
 use super::End;
@@ -26,7 +26,7 @@ impl Element<'_> {
         match &self.0 {
             Source::Borrowed(item) => *item,
             Source::In(node, pos) => match node.get() {
-                NodeRef::Plain(element) => Item::Str(element),
+                NodeRef::Unpacked(element) => Item::Str(element),
                 NodeRef::Packed(listpack) => listpack.get(*pos),
             },
         }
@@ -84,7 +84,7 @@ impl<'a> Iter<'a> {
             (None, ..) => Pos::FIRST,
         };
         let iter = match node {
-            Contents { bytes: NodeBytes::Borrowed(bytes), is_plain: false } => {
+            Contents { bytes: NodeBytes::Borrowed(bytes), is_unpacked: false } => {
                 Iter::in_listpack(Listpack::new(bytes), pos, toward)
             }
             _ => Iter { other: Some((node, pos)), ..Iter::empty(toward) },

@@ -33,21 +33,21 @@ pub(super) struct Node {
     bytes: Vec<u8>,
     count: u32,
     room: u16,
-    /// Whether the node is a single element. Redis calls that plain, too.
-    plain: bool,
+    /// Whether the node is a single element. Redis calls that unpacked, too.
+    unpacked: bool,
     storage: Storage,
 }
 
 impl Node {
     /// Makes a node that has only this element.
     pub fn of(value: &[u8], limits: &Limits) -> Node {
-        if limits.is_plain(value) {
-            return Node::plain(value.to_vec());
+        if limits.is_unpacked(value) {
+            return Node::unpacked(value.to_vec());
         }
         let mut bytes = Vec::with_capacity(allocated(listpack::EMPTY_BYTES + listpack::entry_size(value)));
         bytes.extend_from_slice(&listpack::create());
         listpack::push_back(&mut bytes, value);
-        Node { bytes, count: 1, room: 0, plain: false, storage: Storage::Plain }
+        Node { bytes, count: 1, room: 0, unpacked: false, storage: Storage::Uncompressed }
     }
 
     /// Moves the block if it lies in a sparse page.
@@ -55,9 +55,9 @@ impl Node {
         gathering.block(&mut self.bytes)
     }
 
-    /// Makes a plain node: one that is this element.
-    pub fn plain(element: Vec<u8>) -> Node {
-        Node { bytes: element, count: 1, room: 0, plain: true, storage: Storage::Plain }
+    /// Makes an unpacked node: one that is this element.
+    pub fn unpacked(element: Vec<u8>) -> Node {
+        Node { bytes: element, count: 1, room: 0, unpacked: true, storage: Storage::Uncompressed }
     }
 
     /// Makes a node of the elements of a listpack, or returns `None` if there are none.
@@ -65,7 +65,7 @@ impl Node {
         bytes.shrink_to_fit();
         let count = Listpack::new(&bytes).len();
         let count = u32::try_from(count).expect("a listpack has fewer bytes than that");
-        (count > 0).then_some(Node { bytes, count, room: 0, plain: false, storage: Storage::Plain })
+        (count > 0).then_some(Node { bytes, count, room: 0, unpacked: false, storage: Storage::Uncompressed })
     }
 
     /// Returns the number of elements.
@@ -80,8 +80,8 @@ impl Node {
         of_vector(&self.bytes)
     }
 
-    pub fn is_plain(&self) -> bool {
-        self.plain
+    pub fn is_unpacked(&self) -> bool {
+        self.unpacked
     }
 
     /// Returns the length of the listpack or of the single element.
@@ -105,7 +105,7 @@ impl Node {
         self.storage.open(&mut self.bytes);
     }
 
-    /// Compresses the node, or makes it plain if it is compressed.
+    /// Compresses the node, or makes it uncompressed if it is compressed.
     pub fn recode(&mut self, recoding: &Recoding, compressor: &mut Compressor) {
         self.close_room();
         recoding.apply(&mut self.storage, &mut self.bytes, compressor);
@@ -114,19 +114,22 @@ impl Node {
     /// Returns the contents of the node.
     #[inline]
     pub fn contents(&self) -> Contents<'_> {
-        Contents { bytes: self.storage.read(&self.bytes[usize::from(self.room)..]), is_plain: self.plain }
+        Contents {
+            bytes: self.storage.read(&self.bytes[usize::from(self.room)..]),
+            is_unpacked: self.unpacked,
+        }
     }
 
-    /// Returns the listpack of a node that is not plain.
+    /// Returns the listpack of a node that is not unpacked.
     #[inline]
     pub fn listpack(&self) -> Listpack<'_> {
-        debug_assert!(!self.plain && self.storage != Storage::Compressed);
+        debug_assert!(!self.unpacked && self.storage != Storage::Compressed);
         Listpack::new(&self.bytes[usize::from(self.room)..])
     }
 
-    /// Turns a node that is not plain into the bytes of its listpack.
+    /// Turns a node that is not unpacked into the bytes of its listpack.
     pub fn into_listpack(mut self) -> Vec<u8> {
-        assert!(!self.plain, "no listpack");
+        assert!(!self.unpacked, "no listpack");
         self.open();
         self.close_room();
         self.bytes
@@ -134,7 +137,7 @@ impl Node {
 
     /// Returns the outermost element on one side.
     pub fn end(&self, end: End) -> Item<'_> {
-        if self.plain {
+        if self.unpacked {
             return Item::Str(&self.bytes);
         }
         self.listpack().get(self.place_of_end(end))
@@ -144,13 +147,13 @@ impl Node {
     #[inline]
     pub fn allows(&self, value: &[u8], limits: &Limits) -> bool {
         let bytes = self.len() + value.len() + ELEMENT_ESTIMATE;
-        !self.plain && !limits.is_plain(value) && !limits.are_exceeded_by(bytes, self.count() + 1)
+        !self.unpacked && !limits.is_unpacked(value) && !limits.are_exceeded_by(bytes, self.count() + 1)
     }
 
     /// Returns whether the elements of the next node may be added.
     pub fn allows_merge(&self, next: &Node, limits: &Limits) -> bool {
         let bytes = self.len() + next.len() - listpack::EMPTY_BYTES.min(self.len());
-        !self.plain && !next.plain && !limits.are_exceeded_by(bytes, self.count() + next.count())
+        !self.unpacked && !next.unpacked && !limits.are_exceeded_by(bytes, self.count() + next.count())
     }
 
     /// Adds an element at an end of a packed node. The list can afford so many `spare` bytes.
@@ -247,7 +250,7 @@ impl Node {
         let bytes = listpack::split_off(&mut self.bytes, pos, leaving);
         self.count -= leaving as u32;
         self.seal();
-        Node { bytes, count: leaving as u32, room: 0, plain: false, storage: Storage::Plain }
+        Node { bytes, count: leaving as u32, room: 0, unpacked: false, storage: Storage::Uncompressed }
     }
 
     /// Adds the elements of the next node.
@@ -267,10 +270,10 @@ impl Node {
 
     /// Panics unless the node has as many elements as it counts, at least one, and has room only where it may.
     pub fn check_invariants(&self) {
-        assert!(self.room == 0 || !self.plain && self.storage == Storage::Plain);
+        assert!(self.room == 0 || !self.unpacked && self.storage == Storage::Uncompressed);
         let contents = self.contents();
         let count = match contents.get() {
-            NodeRef::Plain(_) => 1,
+            NodeRef::Unpacked(_) => 1,
             NodeRef::Packed(listpack) => {
                 listpack.check_invariants();
                 listpack.len()

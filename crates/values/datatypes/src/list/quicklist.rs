@@ -33,22 +33,22 @@ pub enum NodeRef<'a> {
     /// The node is a listpack with elements.
     Packed(Listpack<'a>),
     /// The node is one element.
-    Plain(&'a [u8]),
+    Unpacked(&'a [u8]),
 }
 
 /// A node to be read.
 #[derive(Clone, Debug)]
 pub struct Contents<'a> {
     pub(super) bytes: NodeBytes<'a>,
-    pub(super) is_plain: bool,
+    pub(super) is_unpacked: bool,
 }
 
 impl Contents<'_> {
     /// Returns the listpack, or the single element.
     #[inline]
     pub fn get(&self) -> NodeRef<'_> {
-        match self.is_plain {
-            true => NodeRef::Plain(&self.bytes),
+        match self.is_unpacked {
+            true => NodeRef::Unpacked(&self.bytes),
             false => NodeRef::Packed(Listpack::new(&self.bytes)),
         }
     }
@@ -56,7 +56,7 @@ impl Contents<'_> {
     /// Returns the place of an element.
     pub(super) fn place(&self, offset: usize) -> Pos {
         match self.get() {
-            NodeRef::Plain(_) => Pos::FIRST,
+            NodeRef::Unpacked(_) => Pos::FIRST,
             NodeRef::Packed(listpack) => listpack.at(offset as isize).expect("an element of this node"),
         }
     }
@@ -64,7 +64,7 @@ impl Contents<'_> {
     /// Returns the place next to one, unless that is the outermost of the node on this side.
     pub(super) fn next(&self, pos: Pos, toward: End) -> Option<Pos> {
         match (self.get(), toward) {
-            (NodeRef::Plain(_), _) => None,
+            (NodeRef::Unpacked(_), _) => None,
             (NodeRef::Packed(listpack), End::Back) => listpack.next(pos),
             (NodeRef::Packed(listpack), End::Front) => listpack.prev(pos),
         }
@@ -73,7 +73,7 @@ impl Contents<'_> {
     /// Returns the place of the first element that equals `value`.
     fn find(&self, value: &[u8]) -> Option<Pos> {
         match self.get() {
-            NodeRef::Plain(element) => (element == value).then_some(Pos::FIRST),
+            NodeRef::Unpacked(element) => (element == value).then_some(Pos::FIRST),
             NodeRef::Packed(listpack) => listpack.find(value, Pos::FIRST, 1),
         }
     }
@@ -141,9 +141,9 @@ impl Quicklist {
         }
     }
 
-    /// Adds a plain node with this element at the end.
-    pub fn push_plain_node(&mut self, element: Vec<u8>) {
-        self.tree.insert(self.tree.nodes(), Node::plain(element));
+    /// Adds an unpacked node with this element at the end.
+    pub fn push_unpacked_node(&mut self, element: Vec<u8>) {
+        self.tree.insert(self.tree.nodes(), Node::unpacked(element));
     }
 
     /// Adds an element at an end.
@@ -192,11 +192,12 @@ impl Quicklist {
             return false;
         }
         let (ordinal, offset) = self.tree.locate(index);
-        let (is_plain, pos) = (self.node(ordinal).is_plain(), self.node(ordinal).contents().place(offset));
-        if is_plain {
+        let (is_unpacked, pos) =
+            (self.node(ordinal).is_unpacked(), self.node(ordinal).contents().place(offset));
+        if is_unpacked {
             self.insert(ordinal, pos, value, End::Back, limits);
             self.tree.remove(ordinal);
-        } else if limits.is_plain(value) || self.node(ordinal).len() + value.len() > MOST_REPLACED {
+        } else if limits.is_unpacked(value) || self.node(ordinal).len() + value.len() > MOST_REPLACED {
             if let Some(next) = self.node(ordinal).contents().next(pos, End::Back) {
                 self.split(ordinal, next);
             }
@@ -248,7 +249,7 @@ impl Quicklist {
         if offset == 0 {
             return Quicklist { tree: self.tree.split_off(ordinal) };
         }
-        // The index lies within a node, so the node is not a plain one.
+        // The index lies within a node, so the node is not an unpacked one.
         let part = self.tree.update(ordinal, |node| node.split_off(node.contents().place(offset)));
         let mut tree = self.tree.split_off(ordinal + 1);
         tree.insert(0, part);
@@ -263,8 +264,8 @@ impl Quicklist {
             let Some(node) = self.tree.get(ordinal) else { break };
             places.clear();
             match node.contents().get() {
-                NodeRef::Plain(element) if element == value => places.push(Pos::FIRST),
-                NodeRef::Plain(_) => (),
+                NodeRef::Unpacked(element) if element == value => places.push(Pos::FIRST),
+                NodeRef::Unpacked(_) => (),
                 NodeRef::Packed(listpack) => {
                     equal_places(listpack, value, toward, most - removed, &mut places)
                 }
@@ -287,13 +288,13 @@ impl Quicklist {
 
     /// Takes the listpack of the only node out, if there is exactly one node and it is packed.
     pub(super) fn take_listpack(&mut self) -> Option<Vec<u8>> {
-        let is_listpack = self.tree.nodes() == 1 && !self.node(0).is_plain();
+        let is_listpack = self.tree.nodes() == 1 && !self.node(0).is_unpacked();
         is_listpack.then(|| self.tree.remove(0).into_listpack())
     }
 
     /// Returns the bytes of the only node, if there is exactly one node and it is packed.
     pub(super) fn only_listpack(&self) -> Option<usize> {
-        let is_listpack = self.tree.nodes() == 1 && !self.node(0).is_plain();
+        let is_listpack = self.tree.nodes() == 1 && !self.node(0).is_unpacked();
         is_listpack.then(|| self.node(0).len())
     }
 
@@ -354,7 +355,7 @@ impl Quicklist {
             End::Back => self.node(ordinal).contents().next(pos, toward).expect("it is not the last"),
         };
         self.split(ordinal, from);
-        if limits.is_plain(value) {
+        if limits.is_unpacked(value) {
             self.tree.insert(ordinal + 1, Node::of(value, limits));
             return;
         }
@@ -434,7 +435,7 @@ impl Nodes for Quicklist {
         for is_back in [true, false] {
             for step in 0..inner.len() {
                 let ordinal = if is_back { inner.end - 1 - step } else { inner.start + step };
-                if self.node(ordinal).storage() != Storage::Plain {
+                if self.node(ordinal).storage() != Storage::Uncompressed {
                     break;
                 }
                 if compressor.cost_ns >= until_ns {

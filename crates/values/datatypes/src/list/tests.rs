@@ -14,7 +14,7 @@ fn nodes_of(list: &List) -> Vec<usize> {
     list.nodes_from(0)
         .map(|node| match node.get() {
             NodeRef::Packed(listpack) => listpack.len(),
-            NodeRef::Plain(_) => 1,
+            NodeRef::Unpacked(_) => 1,
         })
         .collect()
 }
@@ -130,10 +130,10 @@ fn elements_go_to_the_nodes_that_redis_puts_them_in() {
     assert_eq!(nodes_of(&list), [4, 2, 3, 3, 4]);
 }
 
-/// Redis 7.0 does the same with its debug option for the threshold of plain nodes.
+/// Redis 7.0 does the same with its debug option for the threshold of unpacked nodes.
 #[test]
 fn huge_elements_are_nodes_of_their_own() {
-    let limits = Limits { listpack_size: 4, plain_from: 60 };
+    let limits = Limits { listpack_size: 4, unpacked_from: 60 };
     let huge = [b'h'; 60];
     let mut list = List::new();
     for number in 0..6 {

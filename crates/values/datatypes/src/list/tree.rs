@@ -169,7 +169,7 @@ impl Tree {
     pub fn update_end<R>(&mut self, end: End, change: impl FnOnce(&mut Node) -> R) -> R {
         let at = if end == End::Front { At::First } else { At::Last };
         let mut node = self.root.node(at);
-        if node.storage() != Storage::Plain {
+        if node.storage() != Storage::Uncompressed {
             self.open_end(end);
             node = self.root.node(at);
         }

@@ -61,7 +61,7 @@ impl Node {
             listpack::push_back(&mut bytes, field);
         }
         listpack::push_back_int(&mut bytes, 0);
-        let mut node = Node { bytes, live: 1, deleted: 0, storage: Storage::Plain };
+        let mut node = Node { bytes, live: 1, deleted: 0, storage: Storage::Uncompressed };
         node.write_entry((0, 0), pairs, count, true);
         node.close();
         node
@@ -162,7 +162,7 @@ impl Node {
             }
         }
         let right = (seen_live, seen_deleted) == (count, deleted) && count.checked_add(deleted)? > 0;
-        right.then_some(Node { bytes, live: count, deleted, storage: Storage::Plain })
+        right.then_some(Node { bytes, live: count, deleted, storage: Storage::Uncompressed })
     }
 
     /// Returns the ids of the first and the last live entry.
@@ -173,7 +173,7 @@ impl Node {
         Some((first.id, view.last_live()?.id))
     }
 
-    /// Writes the ids of a plain node as differences to another key.
+    /// Writes the ids of an uncompressed node as differences to another key.
     pub(super) fn change_key(&mut self, from: StreamId, to: StreamId) {
         let (view, mut bytes) = (NodeView::new(from, &self.bytes), listpack::create());
         let mut entries = successors(view.first(), |entry| view.after(entry)).peekable();
@@ -270,7 +270,7 @@ impl Node {
         self.storage.open(&mut self.bytes);
     }
 
-    /// Compresses the node, or makes it plain if it is compressed.
+    /// Compresses the node, or makes it uncompressed if it is compressed.
     pub(super) fn recode(&mut self, recoding: &Recoding, compressor: &mut Compressor) {
         recoding.apply(&mut self.storage, &mut self.bytes, compressor);
     }

@@ -44,7 +44,7 @@ impl NodeSizes {
         result
     }
 
-    /// Changes the entries of a node, which is plain afterwards.
+    /// Changes the entries of a node, which is uncompressed afterwards.
     #[inline]
     pub fn change<R>(&mut self, node: &mut Node, change: impl FnOnce(&mut Node) -> R) -> R {
         self.alter(node, |node| {
@@ -79,8 +79,10 @@ impl Nodes for StreamLarge {
     fn compress_ends(&mut self, recoding: &Recoding, compressor: &mut Compressor, until_ns: u64) -> bool {
         let inner = self.nodes.len().saturating_sub(recoding.kept.saturating_mul(2));
         let mut compress = |nodes: &mut dyn Iterator<Item = &mut Node>| {
-            for node in
-                nodes.skip(recoding.kept).take(inner).take_while(|node| node.storage() == Storage::Plain)
+            for node in nodes
+                .skip(recoding.kept)
+                .take(inner)
+                .take_while(|node| node.storage() == Storage::Uncompressed)
             {
                 if compressor.cost_ns >= until_ns {
                     return false;

@@ -6,7 +6,7 @@ use crate::text;
 
 impl Path<'_> {
     /// Returns whether the path has only names, indexes, wildcards and descents, in a spelling that RedisJSON 2.8 accepts.
-    pub fn is_plain(&self) -> bool {
+    pub fn is_simple(&self) -> bool {
         let mut rest = self.text;
         while let Some((&byte, behind)) = rest.split_first() {
             let is_bare = byte.is_ascii_alphanumeric() || b"$.*_-+/%^:#`".contains(&byte);
@@ -22,7 +22,7 @@ impl Path<'_> {
     /// Returns whether the path names one place, which is the same for RedisJSON in every document.
     pub fn is_portable(&self) -> bool {
         let may_precede_array = |segment: &Segment<'_>| matches!(segment.selector, Selector::Index(..-1));
-        self.is_plain() && self.is_singular() && !self.segments.iter().any(may_precede_array)
+        self.is_simple() && self.is_singular() && !self.segments.iter().any(may_precede_array)
     }
 
     /// Returns whether RedisJSON may take the path for another one. That module keeps the backslashes of a name that it adds,

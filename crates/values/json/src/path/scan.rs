@@ -128,8 +128,8 @@ impl<'p> Scanner<'p> {
     pub(super) fn string(&mut self) -> Result<Cow<'p, [u8]>, Error> {
         let quote = self.peek().filter(|byte| matches!(byte, b'"' | b'\'')).ok_or_else(|| self.error())?;
         self.at += 1;
-        let plain = self.take_while(|byte| byte != quote && !text::needs_escape(byte));
-        let mut escaped = Cow::Borrowed(plain);
+        let literal = self.take_while(|byte| byte != quote && !text::needs_escape(byte));
+        let mut escaped = Cow::Borrowed(literal);
         loop {
             let byte = self.peek().ok_or_else(|| self.error())?;
             self.at += 1;

@@ -24,7 +24,7 @@ pub fn check(segments: &[Segment<'_>], root: Json<'_>, budget: &mut Budget) -> R
             Selector::Filter(condition) => {
                 !segment.descends
                     && !before.last().is_some_and(|last| matches!(last.selector, Selector::Wildcard))
-                    && is_plain(condition)
+                    && is_simple(condition)
                     && Search::new(root, budget)
                         .follow(before, root, None)?
                         .iter()
@@ -39,9 +39,9 @@ pub fn check(segments: &[Segment<'_>], root: Json<'_>, budget: &mut Budget) -> R
 }
 
 /// Returns whether a condition only compares the element, or a member of it, with a scalar.
-fn is_plain(condition: &Expression<'_>) -> bool {
+fn is_simple(condition: &Expression<'_>) -> bool {
     match condition {
-        Expression::Or(all) | Expression::And(all) => all.iter().all(is_plain),
+        Expression::Or(all) | Expression::And(all) => all.iter().all(is_simple),
         Expression::Relation(relation, sides) => {
             let [Expression::Query { from_root: false, segments }, Expression::Literal(literal)] = &**sides
             else {

@@ -108,7 +108,7 @@ impl Plan<'_> {
     pub fn is_portable(&self, write: &Write, path: &Path<'_>) -> bool {
         let deletes_several = matches!(write, Write::Delete) && self.changed > 1;
         // RedisJSON adds a member only by a path of names and indexes.
-        let is_accepted = path.is_plain() && (self.has_matches || path.is_singular());
+        let is_accepted = path.is_simple() && (self.has_matches || path.is_singular());
         !self.is_valkeys_own && self.dispute == Dispute::None && is_accepted && !deletes_several
     }
 

@@ -3,7 +3,7 @@
 use datatypes::footprint::allocated;
 use roaring::RoaringBitmap;
 
-/// The most numbers in a plain list.
+/// The most numbers in a simple list.
 const FEW: usize = 256;
 
 #[derive(Default)]

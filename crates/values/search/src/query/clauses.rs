@@ -252,14 +252,14 @@ impl<'a> Parser<'a> {
 }
 
 fn unescape(mut text: &[u8]) -> Vec<u8> {
-    let mut plain = Vec::with_capacity(text.len());
+    let mut literal = Vec::with_capacity(text.len());
     loop {
         let (byte, rest) = match text {
             [b'\\', byte, rest @ ..] if text::can_be_escaped(*byte) => (byte, rest),
             [byte, rest @ ..] => (byte, rest),
-            [] => return plain,
+            [] => return literal,
         };
-        plain.push(*byte);
+        literal.push(*byte);
         text = rest;
     }
 }

@@ -26,7 +26,7 @@ pub enum Form {
     Fuzzy(usize),
 }
 
-const PLAIN: Form = Form::Stars { before: false, behind: false };
+const SIMPLE: Form = Form::Stars { before: false, behind: false };
 
 impl Parser<'_> {
     /// Takes a word or a parameter.
@@ -41,8 +41,8 @@ impl Parser<'_> {
     pub(super) fn add_term(&mut self, term: Term, form: Form, fields: Fields) -> Result<Option<Id>> {
         let mut words = Vec::new();
         if term.is_parameter {
-            // The ideographs of a plain word stay together here, since `add_word` makes a phrase of them.
-            let language = if form == PLAIN { Language::ENGLISH } else { self.settings.language };
+            // The ideographs of a simple word stay together here, since `add_word` makes a phrase of them.
+            let language = if form == SIMPLE { Language::ENGLISH } else { self.settings.language };
             self.definition.splitter(language).for_each_word(&term.text, |word| words.push(word.to_vec()));
         }
         let is_one_word = words.first() == Some(&term.text);
@@ -63,7 +63,7 @@ impl Parser<'_> {
         for (at, word) in words.into_iter().enumerate() {
             let form = match form {
                 // No document has a stop word, so a pattern would miss the very text that was typed.
-                _ if has_indexed_word && self.definition.is_stop_word(&word) => PLAIN,
+                _ if has_indexed_word && self.definition.is_stop_word(&word) => SIMPLE,
                 Form::Stars { before, behind } => {
                     Form::Stars { before: before && at == 0, behind: behind && at + 1 == count }
                 }
@@ -94,8 +94,8 @@ impl Parser<'_> {
 
     fn add_word(&mut self, word: Vec<u8>, form: Form, fields: Fields) -> Result<Option<Id>> {
         let pattern = match form {
-            PLAIN if word.is_empty() => return self.empty_text(fields).map(Some),
-            PLAIN => {
+            SIMPLE if word.is_empty() => return self.empty_text(fields).map(Some),
+            SIMPLE => {
                 let mut pieces = Vec::new();
                 text::split_ideographs(&word, self.settings.language, &mut |piece| {
                     pieces.push(piece.to_vec())

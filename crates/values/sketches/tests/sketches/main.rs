@@ -1,4 +1,4 @@
-//! The sketches against plain models, against what Redis has stored, and with fields that no server writes.
+//! The sketches against simple models, against what Redis has stored, and with fields that no server writes.
 
 mod counts;
 mod digests;

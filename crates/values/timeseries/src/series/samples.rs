@@ -19,7 +19,7 @@ const MOST_REWRITTEN: usize = 512;
 #[derive(Clone, Copy)]
 pub(crate) struct Layout {
     pub size: usize,
-    pub is_plain: bool,
+    pub is_uncompressed: bool,
 }
 
 impl Layout {
@@ -37,11 +37,13 @@ impl Layout {
         };
         let mut chunks = Vec::new();
         for samples in samples.chunks(length) {
-            let whole = Chunk::of(samples, self.is_plain);
+            let whole = Chunk::of(samples, self.is_uncompressed);
             match whole.bytes.len().div_ceil(self.size.min(LARGEST_CHUNK)) {
                 1 => chunks.push(whole),
                 parts => chunks.extend(
-                    samples.chunks(samples.len().div_ceil(parts)).map(|part| Chunk::of(part, self.is_plain)),
+                    samples
+                        .chunks(samples.len().div_ceil(parts))
+                        .map(|part| Chunk::of(part, self.is_uncompressed)),
                 ),
             }
         }
@@ -160,7 +162,7 @@ impl Samples {
     #[inline]
     pub fn append(&mut self, sample: Sample, layout: Layout) -> bool {
         let Some(chunk) = self.tail.as_mut().filter(|chunk| layout.fits(chunk)) else {
-            self.push_chunk(Chunk::new(sample, layout.is_plain));
+            self.push_chunk(Chunk::new(sample, layout.is_uncompressed));
             return true;
         };
         self.before_last = Some(chunk.end);
@@ -207,7 +209,7 @@ impl Samples {
         if chunk.first.time < time && chunk.len as usize > MOST_REWRITTEN {
             let samples = Vec::from_iter(chunk.samples());
             let (early, late) = samples.split_at(samples.partition_point(|it| it.time < time));
-            let chunks = Vec::from([early, late].map(|part| Chunk::of(part, chunk.is_plain)));
+            let chunks = Vec::from([early, late].map(|part| Chunk::of(part, chunk.is_uncompressed)));
             self.replace(at..at + 1, chunks);
         }
     }

@@ -151,8 +151,8 @@ pub(super) fn hpexpiretime(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outc
 
 fn write_expiry(cx: &mut Exec, args: Args, reply: &mut Reply, form: fn(u64, u64) -> u64) -> Outcome {
     // Valkey has another error for a wrong number here than in the commands that write.
-    let plain = |error| if error == CommandError::numfields() { CommandError::Syntax } else { error };
-    let fields = only_fields(cx, args).map_err(plain)?;
+    let simple = |error| if error == CommandError::numfields() { CommandError::Syntax } else { error };
+    let fields = only_fields(cx, args).map_err(simple)?;
     let (key, now) = (cx.key(args, 1), field_time(cx));
     let now_ms = cx.now.unix_ms();
     let hash = cx.keys.read::<HashRef>(&key)?;

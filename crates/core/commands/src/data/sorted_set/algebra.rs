@@ -1,4 +1,4 @@
-//! ZUNION, ZINTER, ZDIFF and their variants: commands that combine several sorted sets. A plain set can take part:
+//! ZUNION, ZINTER, ZDIFF and their variants: commands that combine several sorted sets. An ordinary set can take part:
 //! its members have the score 1.
 //!
 //! ```text

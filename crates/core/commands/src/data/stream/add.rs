@@ -116,12 +116,12 @@ impl<'a> Options<'a> {
 }
 
 /// What XADD may change.
-pub(super) const ADDS: Changes = Changes::StreamEnds(|call| plain_trim(call, true));
+pub(super) const ADDS: Changes = Changes::StreamEnds(|call| simple_trim(call, true));
 /// What XTRIM may change.
-pub(super) const TRIMS: Changes = Changes::StreamEnds(|call| plain_trim(call, false));
+pub(super) const TRIMS: Changes = Changes::StreamEnds(|call| simple_trim(call, false));
 
 /// Returns the trim of a command that changes neither groups nor producers.
-fn plain_trim(call: &Call<'_>, is_add: bool) -> Option<Option<Trimming>> {
+fn simple_trim(call: &Call<'_>, is_add: bool) -> Option<Option<Trimming>> {
     let options = Options::parse(call.args, is_add, call.is_copy, call.limits.stream.trim_limit()).ok()?;
     (options.keeps_references() && options.sender.is_none()).then_some(options.trim)
 }
@@ -170,11 +170,11 @@ pub(super) fn xadd(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         producers::record(&mut stream, producers::default_window(cx.config), [producer, message], id, now_ms);
     }
     let trim = options.trim.filter(|trim| !trim.has_no_effect(stream.counters()));
-    let (plain, with_references) = match options.references {
+    let (simple, with_references) = match options.references {
         None | Some(References::Kept) => (trim, None),
         Some(references) => (None, trim.map(|trim| (trim, references))),
     };
-    let mut trimmed = plain.map(|trim| trim.run(&mut stream));
+    let mut trimmed = simple.map(|trim| trim.run(&mut stream));
     let is_rewritten = options.trim.is_some_and(|trim| trim.approximate)
         || options.references.is_some()
         || !matches!(wanted, NewId::Given(_));

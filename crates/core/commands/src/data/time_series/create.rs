@@ -20,7 +20,7 @@ pub(super) const MOST_LABELS: usize = 1_024;
 pub(super) struct Named<'a> {
     retention: Option<u64>,
     chunk_size: Option<u32>,
-    is_plain: Option<bool>,
+    is_uncompressed: Option<bool>,
     policy: Option<Policy>,
     ignored: Option<(u64, f64)>,
     /// Names and values.
@@ -50,9 +50,9 @@ impl<'a> Named<'a> {
                         Some(words.next().and_then(natural).ok_or_else(|| unparsed("RETENTION"))?)
                 }
                 () if says("CHUNK_SIZE") => named.chunk_size = Some(chunk_size(words.next())?),
-                () if says("ENCODING") => named.is_plain = Some(is_plain(words.next())?),
+                () if says("ENCODING") => named.is_uncompressed = Some(is_uncompressed(words.next())?),
                 () if says("UNCOMPRESSED") || says("COMPRESSED") => {
-                    named.is_plain = Some(is_plain(Some(word))?)
+                    named.is_uncompressed = Some(is_uncompressed(Some(word))?)
                 }
                 () if says("DUPLICATE_POLICY") => named.policy = Some(policy(words.next())?),
                 () if says("ON_DUPLICATE") => named.on_duplicate = Some(policy(words.next())?),
@@ -85,7 +85,7 @@ impl<'a> Named<'a> {
         Options {
             retention: self.retention.unwrap_or(old.retention),
             chunk_size: self.chunk_size.unwrap_or(old.chunk_size),
-            is_plain: self.is_plain.unwrap_or(old.is_plain),
+            is_uncompressed: self.is_uncompressed.unwrap_or(old.is_uncompressed),
             policy: self.policy.or(old.policy),
             ignored_time,
             ignored_value,
@@ -109,7 +109,7 @@ fn chunk_size(word: Option<&[u8]>) -> Outcome<u32> {
     Options::is_chunk_size(size).then_some(size as u32).ok_or_else(out_of_range)
 }
 
-fn is_plain(word: Option<&[u8]>) -> Outcome<bool> {
+fn is_uncompressed(word: Option<&[u8]>) -> Outcome<bool> {
     let known = word.filter(|word| is(word, "UNCOMPRESSED") || is(word, "COMPRESSED"));
     known
         .map(|word| is(word, "UNCOMPRESSED"))
@@ -118,12 +118,18 @@ fn is_plain(word: Option<&[u8]>) -> Outcome<bool> {
 
 /// Returns the options that the configuration gives a new series.
 pub(super) fn defaults(config: &Config) -> Options {
-    let config::series::Defaults { retention, policy, chunk_size, is_plain, ignored_time, ignored_value } =
-        config.series_defaults();
+    let config::series::Defaults {
+        retention,
+        policy,
+        chunk_size,
+        is_uncompressed,
+        ignored_time,
+        ignored_value,
+    } = config.series_defaults();
     Options {
         retention,
         chunk_size,
-        is_plain,
+        is_uncompressed,
         policy: Policy::named(policy.as_bytes()),
         ignored_time,
         ignored_value,
@@ -133,9 +139,9 @@ pub(super) fn defaults(config: &Config) -> Options {
 /// Makes a key that is not there, and logs that with all options.
 pub(super) fn make(cx: &mut Exec, key: Key, options: Options, labels: Box<[Label]>) {
     if cx.effects.wanted {
-        let Options { retention, chunk_size, is_plain, policy, ignored_time, ignored_value } = options;
+        let Options { retention, chunk_size, is_uncompressed, policy, ignored_time, ignored_value } = options;
         let (encoding, policy) =
-            (if is_plain { "UNCOMPRESSED" } else { "COMPRESSED" }, policy.unwrap_or(Policy::Block));
+            (if is_uncompressed { "UNCOMPRESSED" } else { "COMPRESSED" }, policy.unwrap_or(Policy::Block));
         let text = format!(
             "RETENTION {retention} ENCODING {encoding} CHUNK_SIZE {chunk_size} DUPLICATE_POLICY {} IGNORE {ignored_time} {ignored_value:?}",
             policy.name()
@@ -165,7 +171,7 @@ pub(super) fn create(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 
 /// TS.ALTER key, with the options of TS.CREATE. The encoding stays.
 pub(super) fn alter(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
-    let (named, key) = (Named { is_plain: None, ..Named::read(args, 2)? }, cx.key(args, 1));
+    let (named, key) = (Named { is_uncompressed: None, ..Named::read(args, 2)? }, cx.key(args, 1));
     let options = named.over(existing(cx.keys.find_for_write(&key))?.options());
     change(cx, &key, |series| Ok((series.set_options(options), true)))?;
     if named.labels.is_some() {

@@ -40,7 +40,7 @@ pub(super) fn info(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
         ],
     );
     reply.simple("chunkType");
-    reply.simple(if options.is_plain { "uncompressed" } else { "compressed" });
+    reply.simple(if options.is_uncompressed { "uncompressed" } else { "compressed" });
     reply.simple("duplicatePolicy");
     reply.simple(options.policy.map_or(cx.config.series_defaults().policy, |policy| policy.name()));
     reply.simple("labels");

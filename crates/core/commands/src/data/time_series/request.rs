@@ -73,8 +73,8 @@ impl<'a> Words<'a> {
 
     /// Takes the words up to the next option.
     fn list(&mut self) -> Outcome<Vec<&'a [u8]>> {
-        let is_plain = |word: &[u8]| !OPTIONS.iter().any(|option| is(word, option));
-        let words: Vec<&[u8]> = std::iter::from_fn(|| self.next_if(is_plain)).take(MOST_WORDS + 1).collect();
+        let is_simple = |word: &[u8]| !OPTIONS.iter().any(|option| is(word, option));
+        let words: Vec<&[u8]> = std::iter::from_fn(|| self.next_if(is_simple)).take(MOST_WORDS + 1).collect();
         match words.len() {
             0..=MOST_WORDS => Ok(words),
             _ => refuse(&format!("a list has at most {MOST_WORDS} labels or expressions")),
@@ -249,11 +249,11 @@ fn read_group(words: &mut Words<'_>) -> Outcome<(Vec<u8>, Reducer)> {
 /// Reads a command that chooses series of a database by their labels.
 pub(super) fn selection(args: Args<'_>, db: u16) -> Outcome<Selection> {
     let mut words = Words { args, at: 1 };
-    let plain = |filter, wanted| Selection::new(db, filter, wanted);
+    let simple = |filter, wanted| Selection::new(db, filter, wanted);
     let request = match &args.get(0).to_ascii_lowercase()[..] {
         b"ts.mget" => Request::with_options(Range::ALL, None, words, 0)?,
         b"ts.mrange" | b"ts.mrevrange" => Request::read(args, 1, 0)?,
-        b"ts.queryindex" => return Ok(plain(last_filter(words)?, Wanted::Keys)),
+        b"ts.queryindex" => return Ok(simple(last_filter(words)?, Wanted::Keys)),
         b"ts.querylabels" => {
             let wanted = match words.next() {
                 Some(word) if is(word, "LABELS") => Wanted::Names,
@@ -263,8 +263,8 @@ pub(super) fn selection(args: Args<'_>, db: u16) -> Outcome<Selection> {
                 _ => return Err(CommandError::Syntax),
             };
             return match words.next() {
-                None => Ok(plain(Filter::default(), wanted)),
-                Some(word) if is(word, "FILTER") => Ok(plain(last_filter(words)?, wanted)),
+                None => Ok(simple(Filter::default(), wanted)),
+                Some(word) if is(word, "FILTER") => Ok(simple(last_filter(words)?, wanted)),
                 Some(_) => Err(CommandError::Syntax),
             };
         }
@@ -279,7 +279,7 @@ pub(super) fn selection(args: Args<'_>, db: u16) -> Outcome<Selection> {
         Some((label, reducer)) => Wanted::Groups { range, label, reducer },
         None => Wanted::Rows { range, excludes_empty },
     };
-    let mut selection = plain(filter, wanted);
+    let mut selection = simple(filter, wanted);
     (selection.shown, selection.wants_latest, selection.skipped) = (shown, wants_latest, skipped);
     Ok(selection)
 }

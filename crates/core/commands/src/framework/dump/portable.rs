@@ -1,6 +1,6 @@
 //! The form in which RESTORE is logged, so that every replica and every reader of the AOF understands it.
 //!
-//! All replicas get the same stream. Redis and Valkey refuse each other's newer payloads, even those of a plain string, and
+//! All replicas get the same stream. Redis and Valkey refuse each other's newer payloads, even those of an ordinary string, and
 //! each has its own form for hashes whose fields expire. Both know HPEXPIREAT.
 //!
 //! ```text

@@ -281,10 +281,10 @@ impl<'text> Reader<'text> {
     fn string(&mut self) -> Token<'text> {
         self.at += 1;
         let rest = &self.text[self.at..];
-        let plain = run_length(rest, is_special);
-        if rest.get(plain) == Some(&b'"') {
-            self.at += plain + 1;
-            return Token::String(&rest[..plain]);
+        let literal = run_length(rest, is_special);
+        if rest.get(literal) == Some(&b'"') {
+            self.at += literal + 1;
+            return Token::String(&rest[..literal]);
         }
         self.unescaped.clear();
         match self.unescape() {
@@ -300,9 +300,9 @@ impl<'text> Reader<'text> {
     fn unescape(&mut self) -> Result<(), &'static str> {
         loop {
             let rest = &self.text[self.at..];
-            let plain = run_length(rest, is_special);
-            self.unescaped.extend_from_slice(&rest[..plain]);
-            self.at += plain;
+            let literal = run_length(rest, is_special);
+            self.unescaped.extend_from_slice(&rest[..literal]);
+            self.at += literal;
             match self.byte(0) {
                 0 => return Err("unexpected end of string"),
                 b'"' => {

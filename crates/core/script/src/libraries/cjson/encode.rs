@@ -233,11 +233,11 @@ fn write_number(
 fn write_string(output: &mut Bounded, mut bytes: &[u8]) {
     output.push(b'"');
     loop {
-        let plain = run_length(bytes, is_escaped);
-        output.extend_from_slice(&bytes[..plain]);
-        let Some(&byte) = bytes.get(plain) else { break };
+        let literal = run_length(bytes, is_escaped);
+        output.extend_from_slice(&bytes[..literal]);
+        let Some(&byte) = bytes.get(literal) else { break };
         write_escape(output, byte);
-        bytes = &bytes[plain + 1..];
+        bytes = &bytes[literal + 1..];
     }
     output.push(b'"');
 }

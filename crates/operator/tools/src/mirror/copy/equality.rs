@@ -16,16 +16,16 @@ pub enum Difference {
     /// A difference that replication or a move of slots causes, too. A sweep mends it, and `--compare` does not count it.
     Slight,
     /// Any other difference, as the end of a sentence about the key.
-    Plain(&'static str),
+    Simple(&'static str),
 }
 
-pub const MISSING: Difference = Difference::Plain("is missing in the target");
+pub const MISSING: Difference = Difference::Simple("is missing in the target");
 
 /// Returns how a key of the target differs from that of the source. `now_ms` is a time after both dumps.
 pub fn difference(source: &Dump, target: &Dump, now_ms: u64) -> Option<Difference> {
     // A key or a field may have expired on one side, and be about to on the other.
     let lasts =
-        || matches!(difference_at(source, target, now_ms + SLIGHT_SHIFT_MS), Some(Difference::Plain(_)));
+        || matches!(difference_at(source, target, now_ms + SLIGHT_SHIFT_MS), Some(Difference::Simple(_)));
     difference_at(source, target, now_ms)
         .map(|now| if now != Difference::Slight && lasts() { now } else { Difference::Slight })
 }
@@ -35,11 +35,11 @@ fn difference_at(source: &Dump, target: &Dump, now_ms: u64) -> Option<Difference
     Some(match (alive(source, now_ms), alive(target, now_ms)) {
         (None, None) => return None,
         (Some(_), None) => MISSING,
-        (None, Some(_)) => Difference::Plain("is only in the target"),
+        (None, Some(_)) => Difference::Simple("is only in the target"),
         (Some(one), Some(other)) if !are_equal(one, other, now_ms) => {
-            Difference::Plain("has another value in the target")
+            Difference::Simple("has another value in the target")
         }
-        _ if shift_ms > SLIGHT_SHIFT_MS => Difference::Plain("has another expiry in the target"),
+        _ if shift_ms > SLIGHT_SHIFT_MS => Difference::Simple("has another expiry in the target"),
         (Some(one), Some(other)) if shift_ms > 0 || deliveries(one) != deliveries(other) => {
             Difference::Slight
         }

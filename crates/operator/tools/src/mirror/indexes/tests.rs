@@ -2,7 +2,7 @@
 
 use super::*;
 
-const PLAIN: &str = "index_definition [ key_type HASH prefixes [ '' ] default_score 1 ]";
+const SIMPLE: &str = "index_definition [ key_type HASH prefixes [ '' ] default_score 1 ]";
 const TAG: &str = "attributes [ [ identifier a attribute a type TAG SEPARATOR , ] ]";
 const UNKNOWN: &str = "-ERR unknown command 'FT.X', with args beginning with: ";
 
@@ -86,7 +86,7 @@ fn valkey_search_tells_flags_as_values_and_nests_vectors() {
 
 #[test]
 fn what_cannot_be_expressed_is_refused_with_index_and_reason() {
-    let field = |rest: &str| format!("{PLAIN} attributes [ [ identifier f attribute f type {rest} ] ]");
+    let field = |rest: &str| format!("{SIMPLE} attributes [ [ identifier f attribute f type {rest} ] ]");
     for (info, reason) in [
         (field("VECTOR"), "in the field \"f\", FT.INFO of this server does not tell ALGORITHM"),
         (field("VECTOR algorithm SVS-VAMANA"), "SVS-VAMANA"),
@@ -94,7 +94,7 @@ fn what_cannot_be_expressed_is_refused_with_index_and_reason() {
         (field("TEXT WEIGHT heavy"), "WEIGHT"),
         (field("COLOUR"), "COLOUR"),
         (format!("index_definition [ key_type HASH prefixes [ ] novel 1 ] {TAG}"), "NOVEL"),
-        (format!("{PLAIN} fields [ [ title type TEXT ] ]"), "ATTRIBUTES"),
+        (format!("{SIMPLE} fields [ [ title type TEXT ] ]"), "ATTRIBUTES"),
     ] {
         let error = read_from("books", &info, "").unwrap_err();
         assert!(error.starts_with("the index \"books\"") && error.contains(reason), "{error}");
@@ -103,7 +103,7 @@ fn what_cannot_be_expressed_is_refused_with_index_and_reason() {
 
 #[test]
 fn only_missing_commands_and_dropped_indexes_are_no_errors() {
-    let info = &format!("{PLAIN} {TAG}")[..];
+    let info = &format!("{SIMPLE} {TAG}")[..];
     assert_eq!(read_from(UNKNOWN, "", ""), Ok(vec![]));
     assert_eq!(read_from("books", info, UNKNOWN).unwrap()[0].aliases, None);
     assert_eq!(read_from("books", info, "shop").unwrap()[0].aliases, Some([b"shop".to_vec()].into()));
@@ -139,6 +139,6 @@ fn a_copy_may_differ_in_what_its_server_hides_or_adds() {
 
 #[test]
 fn the_options_for_words_of_valkey_search_are_carried() {
-    let told = arguments(&format!("{PLAIN} {TAG} backfill_in_progress 0 punctuation .,. min_stem_size :6"));
+    let told = arguments(&format!("{SIMPLE} {TAG} backfill_in_progress 0 punctuation .,. min_stem_size :6"));
     assert!(told.contains("PUNCTUATION ,. MINSTEMSIZE 6 SCHEMA"), "{told}");
 }

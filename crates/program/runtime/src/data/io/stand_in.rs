@@ -1,4 +1,4 @@
-//! Serves the connections of a ring with plain system calls, while the ring's thread is held up in a call (`relief.rs`).
+//! Serves the connections of a ring with ordinary system calls, while the ring's thread is held up in a call (`relief.rs`).
 //!
 //! Only its own thread may enter a ring, and the kernel completes nothing until it does. So an armed receive takes no bytes
 //! meanwhile, and the stand-in can read the socket itself.

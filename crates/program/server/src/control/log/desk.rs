@@ -259,7 +259,7 @@ impl Desk {
     /// Merges the batches of a turn that have less than `bytes`. Gives back the first one that the hub has to merge, and leaves
     /// those behind it.
     pub fn hand_in(&self, first: Sealed, rest: impl Iterator<Item = Sealed>, bytes: usize) -> Option<Sealed> {
-        let is_for_hub = |sealed: &Sealed| sealed.bytes.len() >= bytes || !sealed.is_plain();
+        let is_for_hub = |sealed: &Sealed| sealed.bytes.len() >= bytes || !sealed.is_simple();
         if !self.is_open.load(Ordering::Relaxed) || is_for_hub(&first) {
             return Some(first);
         }

@@ -6,7 +6,7 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 
-/// The most plain text that one write encrypts.
+/// The most cleartext that one write encrypts.
 const MOST_WRITTEN: usize = 256 << 10;
 
 /// A session, and the write that is pending.
@@ -14,7 +14,7 @@ pub(super) struct Cipher {
     pub session: Box<dyn Session>,
     /// The encrypted bytes of the pending write, and how many of them have been written.
     unsent: (Vec<u8>, usize),
-    /// How much plain text the pending write has; 0 if there is none.
+    /// How much cleartext the pending write has; 0 if there is none.
     pending: usize,
 }
 
@@ -38,15 +38,15 @@ impl Cipher {
         SharedCipher(Arc::new(Mutex::new(Cipher { session, unsent: (Vec::new(), 0), pending: 0 })))
     }
 
-    /// Encrypts plain text, and has `write` send it. After a write that is pending, the text has to begin with the same bytes.
+    /// Encrypts cleartext, and has `write` send it. After a write that is pending, the text has to begin with the same bytes.
     pub fn poll_write(
         &mut self,
-        plain: &[u8],
+        cleartext: &[u8],
         mut write: impl FnMut(&[u8]) -> Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         if self.pending == 0 {
-            let plain = &plain[..plain.len().min(MOST_WRITTEN)];
-            (self.unsent, self.pending) = ((self.session.encrypt(plain)?, 0), plain.len());
+            let cleartext = &cleartext[..cleartext.len().min(MOST_WRITTEN)];
+            (self.unsent, self.pending) = ((self.session.encrypt(cleartext)?, 0), cleartext.len());
         }
         let (bytes, written) = &mut self.unsent;
         while *written < bytes.len() {

@@ -32,10 +32,10 @@ pub trait Session: std::any::Any + Send {
     fn is_closed(&self) -> bool;
     /// Returns the error for a connection that ends during the handshake.
     fn error_at_end(&self) -> io::Error;
-    /// Takes bytes of the other side, and appends their plain text. A refusal has the kind `InvalidData`.
-    fn handle_bytes(&mut self, bytes: &[u8], plain: &mut Vec<u8>) -> io::Result<()>;
-    /// Returns what the session has to say by itself, and behind it this plain text in encrypted form.
-    fn encrypt(&mut self, plain: &[u8]) -> io::Result<Vec<u8>>;
+    /// Takes bytes of the other side, and appends their cleartext. A refusal has the kind `InvalidData`.
+    fn handle_bytes(&mut self, bytes: &[u8], cleartext: &mut Vec<u8>) -> io::Result<()>;
+    /// Returns what the session has to say by itself, and behind it this cleartext in encrypted form.
+    fn encrypt(&mut self, cleartext: &[u8]) -> io::Result<Vec<u8>>;
     /// Fails if the CA of the other side has been revoked.
     fn check_trust(&mut self) -> io::Result<()> {
         Ok(())
@@ -57,13 +57,13 @@ impl Session for tls::Session {
         io::Error::new(io::ErrorKind::UnexpectedEof, "it has closed the connection during the TLS handshake")
     }
 
-    fn handle_bytes(&mut self, bytes: &[u8], plain: &mut Vec<u8>) -> io::Result<()> {
-        Ok(self.receive(bytes, plain)?)
+    fn handle_bytes(&mut self, bytes: &[u8], cleartext: &mut Vec<u8>) -> io::Result<()> {
+        Ok(self.receive(bytes, cleartext)?)
     }
 
-    fn encrypt(&mut self, plain: &[u8]) -> io::Result<Vec<u8>> {
+    fn encrypt(&mut self, cleartext: &[u8]) -> io::Result<Vec<u8>> {
         let mut output = Vec::new();
-        self.send(plain, &mut output);
+        self.send(cleartext, &mut output);
         Ok(output)
     }
 
@@ -90,13 +90,13 @@ impl Session for noise::Session {
         noise::Session::error_at_end(self).map_or_else(silent, refusal)
     }
 
-    fn handle_bytes(&mut self, bytes: &[u8], plain: &mut Vec<u8>) -> io::Result<()> {
-        noise::Session::handle_bytes(self, bytes, plain).map_err(refusal)
+    fn handle_bytes(&mut self, bytes: &[u8], cleartext: &mut Vec<u8>) -> io::Result<()> {
+        noise::Session::handle_bytes(self, bytes, cleartext).map_err(refusal)
     }
 
-    fn encrypt(&mut self, plain: &[u8]) -> io::Result<Vec<u8>> {
-        if !plain.is_empty() {
-            self.send(plain).map_err(refusal)?;
+    fn encrypt(&mut self, cleartext: &[u8]) -> io::Result<Vec<u8>> {
+        if !cleartext.is_empty() {
+            self.send(cleartext).map_err(refusal)?;
         }
         Ok(self.take_output())
     }

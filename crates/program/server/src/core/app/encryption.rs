@@ -1,4 +1,4 @@
-//! What a core does for connections with TLS: it tells the node of clients whose handshake is done, and gives it their plain
+//! What a core does for connections with TLS: it tells the node of clients whose handshake is done, and gives it their cleartext
 //! text. The functions are never inlined, so that they stay out of the way of other connections.
 
 use super::{App, node_conn};
@@ -10,8 +10,8 @@ use tls::Session;
 /// By so many, clients and handshakes together may be more than `maxclients`: a client hears that the node is full only after
 /// its handshake. The limit on open files has room for them.
 const BEYOND_MAXCLIENTS: u64 = 32;
-/// A larger buffer for plain text is not kept.
-const PLAIN_KEPT: usize = 512 << 10;
+/// A larger buffer for cleartext is not kept.
+const CLEARTEXT_KEPT: usize = 512 << 10;
 
 const FAILED: &str = "TLS connection of a client failed";
 
@@ -52,7 +52,7 @@ impl App {
     }
 
     fn welcome_encrypted(&mut self, io: &mut dyn Io, done: Done) {
-        let Done { conn, peer, remote, session, plain, cipher, is_closed } = done;
+        let Done { conn, peer, remote, session, cleartext, cipher, is_closed } = done;
         let is_served = self.welcome(io, conn, peer);
         self.lines.set_handshakes(io.core(), self.handshakes.count() as u64);
         self.core.handle_encrypted(node_conn(conn));
@@ -60,8 +60,8 @@ impl App {
             self.certify(conn, &session);
         }
         self.state.links.insert(conn, Box::new(Link::new(session, remote)));
-        if !plain.is_empty() {
-            self.on_plain(io, conn, &plain);
+        if !cleartext.is_empty() {
+            self.on_cleartext(io, conn, &cleartext);
         }
         self.on_cipher(io, conn, &cipher);
         if is_closed {
@@ -102,21 +102,21 @@ impl App {
     #[inline(never)]
     pub(super) fn on_cipher(&mut self, io: &mut dyn Io, conn: ConnId, cipher: &[u8]) {
         let Some(link) = self.state.links.get(conn).filter(|link| link.end.is_none()) else { return };
-        let mut plain = std::mem::take(&mut self.state.plain);
-        plain.clear();
-        if let Err(why) = link.receive(cipher, &mut plain) {
+        let mut cleartext = std::mem::take(&mut self.state.cleartext);
+        cleartext.clear();
+        if let Err(why) = link.receive(cipher, &mut cleartext) {
             self.tls.log_failure(FAILED, link.remote, why);
         }
-        let (end, mut commands) = (link.end, &plain[..]);
+        let (end, mut commands) = (link.end, &cleartext[..]);
         if let Some(value) = link.fill_huge(io, conn, &mut commands) {
             self.on_huge(conn, value);
         }
         if !commands.is_empty() {
-            self.on_plain(io, conn, commands);
+            self.on_cleartext(io, conn, commands);
         }
         self.tell_end(io, conn, end);
-        if plain.capacity() <= PLAIN_KEPT {
-            self.state.plain = plain;
+        if cleartext.capacity() <= CLEARTEXT_KEPT {
+            self.state.cleartext = cleartext;
         }
     }
 
@@ -129,7 +129,7 @@ impl App {
         }
     }
 
-    /// Takes the link of a connection that has left the ring, if it has one, and turns what came last into plain text.
+    /// Takes the link of a connection that has left the ring, if it has one, and turns what came last into cleartext.
     pub(super) fn take_link(&mut self, conn: ConnId, received: &mut Vec<u8>) -> Option<Box<Link>> {
         let mut link = self.state.links.remove(conn)?;
         // The session stays failed, and its next owner ends the connection.

@@ -50,7 +50,7 @@ struct Handshake {
     /// Bytes that wait for the next step.
     cipher: Vec<u8>,
     /// Commands that came with the last message of the handshake.
-    plain: Vec<u8>,
+    cleartext: Vec<u8>,
     bytes: usize,
     is_closed: bool,
 }
@@ -62,7 +62,7 @@ pub struct Done {
     pub remote: SocketAddr,
     pub session: Session,
     /// What the client has sent since, and the session has decrypted.
-    pub plain: Vec<u8>,
+    pub cleartext: Vec<u8>,
     /// What the client has sent behind that.
     pub cipher: Vec<u8>,
     /// Whether the client has closed its sending side behind that.
@@ -95,7 +95,7 @@ impl Handshakes {
         if self.all.len() >= MOST_HANDSHAKES {
             self.end_oldest(io);
         }
-        let (since_us, cipher, plain) = (io.now().mono_us, Vec::new(), Vec::new());
+        let (since_us, cipher, cleartext) = (io.now().mono_us, Vec::new(), Vec::new());
         let handshake = Handshake {
             conn,
             peer,
@@ -103,7 +103,7 @@ impl Handshakes {
             since_us,
             session: None,
             cipher,
-            plain,
+            cleartext,
             bytes: 0,
             is_closed: false,
         };
@@ -148,9 +148,10 @@ impl Handshakes {
     pub fn handle_sent(&mut self, io: &mut dyn Io, conn: ConnId) -> Option<Done> {
         let (number, handshake) = self.find(conn)?;
         if handshake.session.as_ref().is_some_and(|session| !session.is_handshaking()) {
-            let Handshake { peer, remote, session, plain, cipher, is_closed, .. } = *self.remove(number)?;
+            let Handshake { peer, remote, session, cleartext, cipher, is_closed, .. } =
+                *self.remove(number)?;
             io.resume_receive(conn);
-            return Some(Done { conn, peer, remote, session: session?, plain, cipher, is_closed });
+            return Some(Done { conn, peer, remote, session: session?, cleartext, cipher, is_closed });
         }
         if !handshake.cipher.is_empty() {
             self.queue.insert(number);
@@ -236,7 +237,7 @@ impl Handshake {
                 none.insert(contexts.clients.accept()?)
             }
         };
-        let received = session.receive(&std::mem::take(&mut self.cipher), &mut self.plain);
+        let received = session.receive(&std::mem::take(&mut self.cipher), &mut self.cleartext);
         session.flush(answer);
         received
     }

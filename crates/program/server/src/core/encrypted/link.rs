@@ -1,4 +1,4 @@
-//! One client's connection after its TLS handshake. A link does for plain text what the ring does for other connections: it
+//! One client's connection after its TLS handshake. A link does for cleartext what the ring does for other connections: it
 //! sends replies of any size, and fills the buffer of a huge value.
 //!
 //! 1. Replies are encrypted a step at a time, when the socket has taken the step before. So a huge value neither holds up the
@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use tls::Session;
 
-/// The plain text that is encrypted at a time. That takes about a tenth of a millisecond.
+/// The cleartext that is encrypted at a time. That takes about a tenth of a millisecond.
 const STEP: usize = 256 << 10;
 
 /// Why nothing more comes from the client.
@@ -59,12 +59,12 @@ impl Link {
         }
     }
 
-    /// Appends the plain text of what has come, and notes the end if that is in it. Behind the end, bytes are dropped.
-    pub fn receive(&mut self, cipher: &[u8], plain: &mut Vec<u8>) -> Result<(), tls::Error> {
+    /// Appends the cleartext of what has come, and notes the end if that is in it. Behind the end, bytes are dropped.
+    pub fn receive(&mut self, cipher: &[u8], cleartext: &mut Vec<u8>) -> Result<(), tls::Error> {
         if self.end.is_some() {
             return Ok(());
         }
-        let received = self.session.receive(cipher, plain);
+        let received = self.session.receive(cipher, cleartext);
         self.end = match received {
             Ok(()) => self.session.is_peer_closed().then_some(End::Closed),
             Err(tls::Error::Revoked) => Some(End::Closed),
@@ -73,18 +73,18 @@ impl Link {
         received
     }
 
-    /// Lets the next plain text go into `buffer`, until that has `whole` bytes.
+    /// Lets the next cleartext go into `buffer`, until that has `whole` bytes.
     pub fn receive_huge(&mut self, io: &mut dyn Io, conn: ConnId, buffer: Vec<u8>, whole: usize) {
         self.huge = Some((buffer, whole));
         self.pause(io, conn, self.is_paused);
     }
 
-    /// Takes from `plain` what belongs to a huge value. Returns the value when it is whole.
-    pub fn fill_huge(&mut self, io: &mut dyn Io, conn: ConnId, plain: &mut &[u8]) -> Option<Vec<u8>> {
+    /// Takes from `cleartext` what belongs to a huge value. Returns the value when it is whole.
+    pub fn fill_huge(&mut self, io: &mut dyn Io, conn: ConnId, cleartext: &mut &[u8]) -> Option<Vec<u8>> {
         let (buffer, whole) = self.huge.as_mut()?;
-        let (part, rest) = plain.split_at(plain.len().min(*whole - buffer.len()));
+        let (part, rest) = cleartext.split_at(cleartext.len().min(*whole - buffer.len()));
         buffer.extend_from_slice(part);
-        *plain = rest;
+        *cleartext = rest;
         let (buffer, _) = self.huge.take_if(|(buffer, whole)| buffer.len() == *whole)?;
         self.pause(io, conn, self.is_paused);
         Some(buffer)
@@ -130,7 +130,7 @@ impl Link {
     pub(super) fn send_step(&mut self, io: &mut dyn Io, conn: ConnId, mut cipher: Vec<u8>) {
         let Some(sending) = &mut self.sending else { return };
         cipher.clear();
-        sending.take(STEP, |plain| self.session.send(plain, &mut cipher));
+        sending.take(STEP, |cleartext| self.session.send(cleartext, &mut cipher));
         if sending.is_done() && self.ends_with_send {
             self.session.close(&mut cipher);
             io.end_with_next_send(conn);

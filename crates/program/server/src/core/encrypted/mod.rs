@@ -1,4 +1,4 @@
-//! The TLS connections of one core, between the ring and the node. The ring sees cipher text only, and the node plain text.
+//! The TLS connections of one core, between the ring and the node. The ring sees cipher text only, and the node cleartext.
 //!
 //! ```text
 //!     accepted on a TLS port --> Handshakes --done--> Links: the node hears of the client --> closed, or handed over

@@ -255,13 +255,13 @@ impl Storage {
         let (threshold_ms, always_fsyncs) =
             (self.env.config().latency_monitor_threshold(), self.always_fsyncs());
         let promise =
-            batch.is_plain().then(|| self.log.promise(batch.covered.end.number, batch.syncs)).flatten();
+            batch.is_simple().then(|| self.log.promise(batch.covered.end.number, batch.syncs)).flatten();
         let is_awaited = self.is_behind()
             || self.replication.get().has_waits()
             || self.is_awaited() != (false, false)
             || self.held().is_some();
         let is_quiet = promise.is_some() && !is_loaded.get() && !is_awaited && !self.leaves_files(fsyncs);
-        let desk = batch.is_plain().then(|| Arc::clone(self.log.desk()));
+        let desk = batch.is_simple().then(|| Arc::clone(self.log.desk()));
         files.watermark = self.watermark(files.watermark.take());
         let write = move || {
             let written = write_batch(&mut files, batch);
