@@ -545,7 +545,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_are_gathered_from_several_batches() {
+    fn commands_are_collected_from_several_batches() {
         let mut queue = OwnedBatch::of(&["GET", "a"]);
         let big = Arc::new(vec![7; 10]);
         let mut with_big = OwnedBatch::new();

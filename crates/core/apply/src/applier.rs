@@ -352,7 +352,7 @@ impl Applier {
     /// errand before it calls again.
     pub fn poll_step(&mut self) -> Option<Step> {
         let step = self.schedule.poll_step();
-        if step.is_none() && self.schedule.windows() == 1 && self.gather() {
+        if step.is_none() && self.schedule.windows() == 1 && self.collect() {
             self.close_window();
         }
         step
@@ -362,7 +362,7 @@ impl Applier {
     fn advance(&mut self) -> Result<(), ProtocolError> {
         self.schedule.advance();
         while !self.schedule.is_running() {
-            self.gather();
+            self.collect();
             if self.window_bytes == 0 {
                 return self.malformed.filter(|_| self.stop.is_none()).map_or(Ok(()), Err);
             }
@@ -403,7 +403,7 @@ impl Applier {
     }
 
     /// Takes commands into the window. Returns whether the window has to end, and `false` if no command is left.
-    fn gather(&mut self) -> bool {
+    fn collect(&mut self) -> bool {
         let (moves, cores) = (self.active_cores.changes(), self.rules.cores);
         if moves != self.moves && self.window.is_empty() {
             (self.moves, self.window) =
@@ -412,7 +412,7 @@ impl Applier {
         }
         while self.stop.is_none() && (self.next < self.chunk.len() || self.parse()) {
             let (chunk, buffer) = (std::mem::take(&mut self.chunk), std::mem::take(&mut self.buffer));
-            let has_to_end = self.gather_from(&chunk, &buffer[self.front..]);
+            let has_to_end = self.collect_from(&chunk, &buffer[self.front..]);
             (self.chunk, self.buffer) = (chunk, buffer);
             if has_to_end {
                 return true;
@@ -421,8 +421,8 @@ impl Applier {
         false
     }
 
-    /// Does the same as [`Applier::gather`] with the rest of a chunk, which was parsed from these bytes.
-    fn gather_from(&mut self, chunk: &resp::Batch, bytes: &[u8]) -> bool {
+    /// Does the same as [`Applier::collect`] with the rest of a chunk, which was parsed from these bytes.
+    fn collect_from(&mut self, chunk: &resp::Batch, bytes: &[u8]) -> bool {
         let most = if self.imported.is_some() { IMPORT_WINDOW } else { WINDOW };
         loop {
             self.take_marked(chunk, bytes, most);

@@ -1,4 +1,4 @@
-//! The bytes of a load on their way to the cores, gathered into parts.
+//! The bytes of a load on their way to the cores, collected into parts.
 
 use node::{KeysHere, LoadFormat, LoadPart, LoadState};
 use std::collections::VecDeque;

@@ -13,7 +13,7 @@
 //! 1. A step is bounded: one segment, or a few chunks, at a time.
 //! 2. A round that gained little is not repeated before more memory is unused.
 //! 3. Boxed values lie in pages of the general allocator. When it wastes much, a round moves their blocks, too
-//!    ([`Defragmenter::gather`]). A large value takes many steps.
+//!    ([`Defragmenter::repack`]). A large value takes many steps.
 
 use crate::database::{Database, GROUP};
 use crate::keyspace::Moves;
@@ -21,7 +21,7 @@ use crate::memory::{Arena, MAX_SLAB, Memory};
 use crate::place::{Place, hash};
 use crate::table::MOVED_IN_A_STEP;
 use crate::value::Progress;
-use datatypes::gather::{Gathering, IsSparse};
+use datatypes::repack::{IsSparse, Repacking};
 use slot::{SLOT_COUNT, Slot};
 
 /// Chunks that one call looks at, except while it walks the tables.
@@ -54,11 +54,11 @@ pub(crate) struct Round {
     /// The seed of the keys' hash.
     seed: u64,
     next: NextStep,
-    /// The keys of one segment whose boxed values are still to be gathered, and how far the last one is.
+    /// The keys of one segment whose boxed values are still to be repacked, and how far the last one is.
     boxed: Vec<(usize, Place)>,
-    gathering: Option<Gathering>,
+    repacking: Option<Repacking>,
     /// The bytes of boxed values that this round has moved, and what all of that has cost in bytes.
-    gathered: (usize, usize),
+    repacked: (usize, usize),
     /// Unused bytes that the last round left behind.
     left: usize,
     /// The same for the bytes of free pages.
@@ -78,8 +78,8 @@ pub(crate) struct Round {
     moves: Moves,
     /// Set if this round, and if the next one, moves large records out of sparse pages, too.
     sparse: Option<IsSparse>,
-    gathers: Option<IsSparse>,
-    /// How many calls of [`Defragmenter::gather`] are ignored after a round that gained little, and how many of them are
+    repacks: Option<IsSparse>,
+    /// How many calls of [`Defragmenter::repack`] are ignored after a round that gained little, and how many of them are
     /// left.
     skipped: u32,
     skips: u32,
@@ -187,10 +187,10 @@ impl Defragmenter {
 
     /// Has the next round move large records out of the pages that are sparse. It is called again and again while the general
     /// allocator wastes much: after a round that gained little, most calls do nothing.
-    pub fn gather(&mut self, is_sparse: IsSparse) {
+    pub fn repack(&mut self, is_sparse: IsSparse) {
         for round in &mut self.rounds {
             match round.skips {
-                0 => round.gathers = Some(is_sparse),
+                0 => round.repacks = Some(is_sparse),
                 _ => round.skips -= 1,
             }
         }
@@ -254,7 +254,7 @@ impl Round {
                 None => self.next = NextStep::MoveBlocks { db: 0, slot: 0, at: 0 },
             },
             NextStep::MoveBlocks { .. } if !self.boxed.is_empty() => {
-                return self.gather_value(memory, tables, budget, home, progress);
+                return self.repack_value(memory, tables, budget, home, progress);
             }
             NextStep::MoveBlocks { db, slot, at } => {
                 memory.sparse = self.sparse;
@@ -283,8 +283,8 @@ impl Round {
 
     /// Starts a round if enough memory is unused. Returns whether there is something to do.
     fn begin(&mut self, arena: &mut Arena) -> bool {
-        (self.sparse, self.is_thorough) = (self.gathers.take(), std::mem::take(&mut self.wants_thorough));
-        (self.moves, self.gathered) = Default::default();
+        (self.sparse, self.is_thorough) = (self.repacks.take(), std::mem::take(&mut self.wants_thorough));
+        (self.moves, self.repacked) = Default::default();
         let ((resident, unused), least) = (arena.fragmentation(), arena.least_unused());
         let grown = unused > self.left + self.left / 4 + least;
         // A round that ran while keys were being deleted left more behind than it had to. So `left` shrinks little by
@@ -327,7 +327,7 @@ impl Round {
     fn note_gain(&mut self) {
         let (moved, kept) = (self.moves.moved_keys, self.moves.kept_keys);
         let is_in_vain =
-            moved * 100 <= kept && self.gathered.0 * 20 <= self.gathered.1 + kept as usize * MOVED_IN_A_STEP;
+            moved * 100 <= kept && self.repacked.0 * 20 <= self.repacked.1 + kept as usize * MOVED_IN_A_STEP;
         self.skipped = if is_in_vain { (2 * self.skipped + 1).min(MOST_SKIPPED) } else { 0 };
         self.skips = self.skipped;
     }
@@ -389,7 +389,7 @@ impl Round {
     }
 
     /// Goes on with the last of the boxed values that the walk has met. One that is gone or away is left out.
-    fn gather_value(
+    fn repack_value(
         &mut self,
         memory: &mut Memory,
         tables: Tables<'_>,
@@ -408,18 +408,18 @@ impl Round {
         if let Some(record) = table
             .and_then(|table| table.find_if(place.hash, |record| hash(self.seed, record.key()) == place.hash))
         {
-            let gathering = self.gathering.get_or_insert_with(|| Gathering::new(is_sparse));
+            let repacking = self.repacking.get_or_insert_with(|| Repacking::new(is_sparse));
             let bytes = (budget - progress.steps).saturating_mul(MOVED_IN_A_STEP);
             is_over =
-                gathering.step(bytes, |gathering| record.gather_value(memory.of(place.slot), gathering));
-            progress.steps += gathering.cost / MOVED_IN_A_STEP;
-            self.gathered = (self.gathered.0 + gathering.moved, self.gathered.1 + gathering.cost);
-            moves.count(gathering.moved > 0);
+                repacking.step(bytes, |repacking| record.repack_value(memory.of(place.slot), repacking));
+            progress.steps += repacking.cost / MOVED_IN_A_STEP;
+            self.repacked = (self.repacked.0 + repacking.moved, self.repacked.1 + repacking.cost);
+            moves.count(repacking.moved > 0);
         }
         progress.steps += FIND_COST;
         if is_over {
             self.boxed.pop();
-            self.gathering = None;
+            self.repacking = None;
         }
         moves
     }

@@ -32,8 +32,8 @@ use crate::value::{AccessClock, Form, INLINE_MAX, NewValue, OwnedRecord, Progres
 use crate::volatile::Volatility;
 use crate::watch::Watch;
 use datatypes::collection::Large;
-use datatypes::gather::IsSparse;
 use datatypes::hash::HashRef;
+use datatypes::repack::IsSparse;
 use datatypes::set::SetRef;
 use datatypes::sorted_set::SortedSetRef;
 use slot::Slot;
@@ -914,8 +914,8 @@ impl Keyspace {
 
     /// Lets [`Keyspace::defragment`] move large records out of sparse pages of the general allocator. The caller repeats this
     /// while that allocator wastes much memory.
-    pub fn gather_large(&mut self, is_sparse: IsSparse) {
-        self.defragmenter.gather(is_sparse);
+    pub fn repack_large(&mut self, is_sparse: IsSparse) {
+        self.defragmenter.repack(is_sparse);
     }
 
     /// Sets whether the memory of long strings goes back to the system as soon as they are removed. That makes the next ones
@@ -924,7 +924,7 @@ impl Keyspace {
         self.garbage.is_thrifty = is_thrifty;
     }
 
-    /// Makes the next [`Keyspace::gather_large`] count although earlier rounds have gained little: the waste has grown.
+    /// Makes the next [`Keyspace::repack_large`] count although earlier rounds have gained little: the waste has grown.
     pub fn expect_sparse_pages(&mut self) {
         self.defragmenter.skip_none();
     }

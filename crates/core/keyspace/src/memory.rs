@@ -38,7 +38,7 @@ use crate::compress::{Compressed, Decompressed};
 use crate::keyspace::MemoryUse;
 use compression::Savings;
 use datatypes::footprint::allocated;
-use datatypes::gather::IsSparse;
+use datatypes::repack::IsSparse;
 use slot::{SLOT_COUNT, SLOTS_IN_A_ROW, Slot};
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
 use std::ptr::{NonNull, null_mut};

@@ -32,9 +32,9 @@ use compression::{Savings, State};
 use datatypes::collection::{Large, Parts, ValueType};
 use datatypes::extension::ExtensionRef;
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
 use datatypes::hash::HashRef;
 use datatypes::list::ListRef;
+use datatypes::repack::Repacking;
 use datatypes::set::SetRef;
 use datatypes::sorted_set::SortedSetRef;
 use datatypes::stream::StreamRef;
@@ -755,13 +755,13 @@ impl Record {
         Some(result)
     }
 
-    /// Shows the blocks of a boxed value to a gathering.
-    pub(crate) fn gather_value(self, memory: &mut Memory, gathering: &mut Gathering) {
+    /// Shows the blocks of a boxed value to a repacking.
+    pub(crate) fn repack_value(self, memory: &mut Memory, repacking: &mut Repacking) {
         self.rework(memory, |boxed| match boxed {
-            Boxed::Large(large) => large.gather(gathering),
+            Boxed::Large(large) => large.repack(repacking),
             // A reply that is being sent may share the buffer.
             Boxed::Buffer(buffer) => {
-                Arc::get_mut(buffer).into_iter().for_each(|buffer| gathering.block(buffer))
+                Arc::get_mut(buffer).into_iter().for_each(|buffer| repacking.block(buffer))
             }
         });
     }

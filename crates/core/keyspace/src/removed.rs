@@ -157,7 +157,7 @@ mod tests {
     use crate::tests::Cores;
     use crate::{Demand, OwnedRecord, Victims, Worth};
     use datatypes::extension::{Extension, Field, Kind, Label, Value};
-    use datatypes::gather::Gathering;
+    use datatypes::repack::Repacking;
 
     #[derive(Clone)]
     struct Labelled([Label; 1]);
@@ -191,7 +191,7 @@ mod tests {
             Vec::new()
         }
 
-        fn gather(&mut self, _: &mut Gathering) {}
+        fn repack(&mut self, _: &mut Repacking) {}
 
         fn dismantle(&mut self, _: usize) -> bool {
             true

@@ -158,7 +158,7 @@ fn duel(seed: u64, count: u8, steps: usize, names: u64, tagged: bool) {
             (found, _) => panic!("{name} is {} there", if found.is_some() { "wrongly" } else { "not" }),
         }
         if (step as u64).is_multiple_of(many(1000, 100)) {
-            keys.gather_large(|_| true);
+            keys.repack_large(|_| true);
             keys.defragment(many(10_000, 100_000) as usize, |_| true);
         }
         cores.move_slot(at.slot, runner, home);
@@ -446,11 +446,11 @@ fn large_records_leave_sparse_pages() {
         keys.stats().moves.moved
     };
     assert_eq!(moved(&mut keys), 0, "nobody has asked");
-    keys.gather_large(|_| false);
+    keys.repack_large(|_| false);
     assert_eq!(moved(&mut keys), 0, "all pages are full");
-    keys.gather_large(|_| true);
+    keys.repack_large(|_| true);
     assert_eq!(moved(&mut keys), 0, "a round that gains nothing is not repeated at once");
-    keys.gather_large(|_| true);
+    keys.repack_large(|_| true);
     let buffers = (0..60).filter(|&n| value(n).len() > crate::value::INLINE_MAX).count();
     assert_eq!(moved(&mut keys), buffers as u64, "the others lie in the arena");
     assert_eq!(keys.memory().used, before);

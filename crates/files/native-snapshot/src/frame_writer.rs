@@ -1,4 +1,4 @@
-//! Gathering keys and values in columns, and writing these as a frame once they are enough.
+//! Collecting keys and values in columns, and writing these as a frame once they are enough.
 
 use crate::frame;
 use crate::v1::{ColumnOffsets, Contents, Entries, Kind, LONG, Run};

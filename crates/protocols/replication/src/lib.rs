@@ -11,10 +11,10 @@
 //! (`rdb`).
 
 mod backlog;
+mod coalesce;
 mod commit;
 mod core_log;
 mod feeder;
-mod gather;
 mod history;
 mod link;
 pub mod log;
@@ -26,10 +26,10 @@ mod throttle;
 mod waits;
 
 pub use backlog::Backlog;
+pub use coalesce::{COALESCE_US, Coalesce};
 pub use commit::{AofProgress, Commit, CommitPoint, Durability, HeldReplies, Origin};
 pub use core_log::CoreLog;
 pub use feeder::{Feeder, GET_ACK, Misuse, OutputLimit, PING, ReplicaFacts, ReplicaStage, Without};
-pub use gather::{GATHER_US, Gather};
 pub use history::{FullSyncNeeded, History, ReplicationId};
 pub use link::{Event, Greeting, Link, LinkError, Product, acknowledgement};
 pub use merge::{Awaited, Merge, Passed};

@@ -3,7 +3,7 @@
 use crate::draw::Draw;
 use datatypes::collection::{Collection, Parts};
 use datatypes::extension::Extension;
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use rdb::{Dump, Limits, Restore, Value, ValueRef};
 
 /// Returns a value as DUMP and RESTORE make it, or a snapshot.
@@ -41,7 +41,7 @@ pub fn stored<T: Collection>(mut collection: T, draw: &mut Draw) -> T {
         Parts::Compact(form, bytes) => T::from_compact(form, bytes),
         Parts::Large(mut large) => {
             let memory = large.memory();
-            Gathering::all(|_| true, draw.size(1 << 20), |gathering| large.gather(gathering));
+            Repacking::all(|_| true, draw.size(1 << 20), |repacking| large.repack(repacking));
             assert_eq!(large.memory(), memory, "moved blocks keep their size");
             T::from_large(large)
         }

@@ -3,7 +3,7 @@
 use crate::draw::{Draw, Elements};
 use crate::scan::Scan;
 use datatypes::dict::{Dict, keyed_hash};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The longest entries of a bucket, and the longest keys that are stored without their hash.
@@ -18,7 +18,7 @@ struct Life {
     /// The number of different keys.
     pool: usize,
     scan: Scan,
-    gathering: Gathering,
+    repacking: Repacking,
 }
 
 /// Plays one input.
@@ -30,7 +30,7 @@ pub fn check(input: &[u8]) {
         keys: draw.elements(&KEYS),
         pool: draw.pick(&[30, 300, 5000, 5000, 200_000]),
         scan: Scan::default(),
-        gathering: Gathering::new(|_| true),
+        repacking: Repacking::new(|_| true),
     };
     while !draw.is_over() {
         match draw.below(14) {
@@ -144,7 +144,7 @@ impl Life {
     fn copy(&mut self, draw: &mut Draw) {
         match draw.below(3) {
             0 => self.dict = self.dict.clone(),
-            1 => _ = self.gathering.step(draw.size(1 << 20), |gathering| self.dict.gather(gathering)),
+            1 => _ = self.repacking.step(draw.size(1 << 20), |repacking| self.dict.repack(repacking)),
             _ => {
                 // In the order of a cursor, the first entries all go to the same bucket.
                 let mut copy = Dict::new(self.dict.seed());

@@ -3,18 +3,18 @@
 use crate::draw::Draw;
 use compression::{Compressor, Effort};
 use datatypes::collection::{Collection, Large, Parts};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use datatypes::stored::{Nodes, Recoding};
 
 /// The work that has begun on one collection.
 pub struct Upkeep {
-    gathering: Gathering,
+    repacking: Repacking,
     recoding: Option<Recoding>,
 }
 
 impl Upkeep {
     pub fn new() -> Upkeep {
-        Upkeep { gathering: Gathering::new(|_| true), recoding: None }
+        Upkeep { repacking: Repacking::new(|_| true), recoding: None }
     }
 
     /// Takes one step of either work.
@@ -24,16 +24,16 @@ impl Upkeep {
             Parts::Large(mut large) => {
                 match large.nodes() {
                     Some(nodes) if draw.below(4) > 0 => self.compress(nodes, draw),
-                    _ => self.gather(&mut large, draw),
+                    _ => self.repack(&mut large, draw),
                 }
                 T::from_large(large)
             }
         };
     }
 
-    fn gather(&mut self, large: &mut Large, draw: &mut Draw) {
+    fn repack(&mut self, large: &mut Large, draw: &mut Draw) {
         let memory = large.memory();
-        self.gathering.step(draw.size(1 << 20), |gathering| large.gather(gathering));
+        self.repacking.step(draw.size(1 << 20), |repacking| large.repack(repacking));
         assert_eq!(large.memory(), memory, "moved blocks keep their size");
     }
 

@@ -11,8 +11,8 @@
 //! 2. A chunk has about [`MOST_BYTES`] at most, or else one entry. So no change moves a long value.
 
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
 use datatypes::listpack::Item;
+use datatypes::repack::Repacking;
 
 /// Rule 1.
 pub(crate) const MOST_ENTRIES: usize = 64;
@@ -285,7 +285,7 @@ impl Chunk {
         assert_eq!(self.entries().last().map(|(index, _)| index), Some(self.last));
     }
 
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.bytes);
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.bytes);
     }
 }

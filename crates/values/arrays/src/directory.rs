@@ -10,7 +10,7 @@
 
 use crate::chunk::Chunk;
 use datatypes::footprint::of_vector;
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 /// Adding or removing a chunk moves at most so many others.
 pub(crate) const GROUP_MAX: usize = 128;
@@ -223,14 +223,14 @@ impl Directory {
         groups.is_empty()
     }
 
-    pub fn gather(&mut self, gathering: &mut Gathering) {
+    pub fn repack(&mut self, repacking: &mut Repacking) {
         match &mut self.chunks {
-            Chunks::One(chunk) => chunk.gather(gathering),
+            Chunks::One(chunk) => chunk.repack(repacking),
             Chunks::Many(groups) => {
-                gathering.block(groups);
-                gathering.each(groups, |group, gathering| {
-                    gathering.block(group);
-                    gathering.each(group, Chunk::gather);
+                repacking.block(groups);
+                repacking.each(groups, |group, repacking| {
+                    repacking.block(group);
+                    repacking.each(group, Chunk::repack);
                 });
             }
         }

@@ -11,7 +11,7 @@ use crate::directory::{GROUP_MAX, Place};
 use crate::{Array, Item, LAST_INDEX};
 use datatypes::extension::{Extension, Field, Format, Invalid, Kind, Loaded, ReadField, Unfinished, Value};
 use datatypes::footprint::allocated;
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 /// The type. RDB of Redis has a format of its own for it, so this name stands only in other files.
 pub static KIND: Kind = Kind {
@@ -97,8 +97,8 @@ impl Value for Array {
         text
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        self.directory.gather(gathering);
+    fn repack(&mut self, repacking: &mut Repacking) {
+        self.directory.repack(repacking);
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

@@ -3,7 +3,7 @@
 use crate::grep::{BadExpression, Grep, Test};
 use crate::{Array, Before, Item, KIND, LAST_INDEX};
 use datatypes::extension::{Field, Loaded, ReadField, Value};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 struct Random(u64);
 
@@ -62,7 +62,7 @@ fn an_array_takes_less_memory_than_in_redis_in_any_order() {
 fn a_large_array_is_moved_and_freed_in_steps() {
     let mut array = numbers(100_000);
     let (before, memory) = (fields(&array), array.memory());
-    let (moved, most) = Gathering::all(|_| true, 1, |gathering| array.gather(gathering));
+    let (moved, most) = Repacking::all(|_| true, 1, |repacking| array.repack(repacking));
     assert!(moved > memory * 9 / 10 && most < 16_000, "{moved} of {memory}, and {most} in one step");
     assert!(fields(&array) == before && array.memory() == memory);
     assert!(std::iter::repeat_with(|| array.dismantle(100)).take_while(|is_gone| !is_gone).count() > 10);

@@ -1,4 +1,4 @@
-//! Decides when a node needs a new dictionary, and gathers the samples for it from all cores.
+//! Decides when a node needs a new dictionary, and collects the samples for it from all cores.
 //!
 //! ```text
 //!     idle --due--> sampling --each slice has had a round--> training, on a control thread --> idle
@@ -92,7 +92,7 @@ pub struct Learner {
     unsettled: AtomicU64,
 }
 
-/// A round of a core in which it gathers samples.
+/// A round of a core in which it collects samples.
 #[derive(Clone, Copy, Debug)]
 pub struct Sampling {
     attempt: u64,

@@ -12,9 +12,9 @@
 //! The compact encodings of a type are numbered. The number, called the form, stands in two bits of the record.
 
 use crate::extension::{Boxed, Extension};
-use crate::gather::Gathering;
 use crate::hash::{Hash, HashRef, LargeHash};
 use crate::list::{List, ListRef, Quicklist};
+use crate::repack::Repacking;
 use crate::set::{LargeSet, Set, SetRef};
 use crate::sorted_set::{LargeSortedSet, SortedSet, SortedSetRef};
 use crate::stored::Nodes;
@@ -133,9 +133,9 @@ macro_rules! large {
             }
 
             /// Moves the blocks of the collection that lie in sparse pages.
-            pub fn gather(&mut self, gathering: &mut Gathering) {
+            pub fn repack(&mut self, repacking: &mut Repacking) {
                 match self {
-                    $(Large::$name(large) => large.gather(gathering),)*
+                    $(Large::$name(large) => large.repack(repacking),)*
                 }
             }
 

@@ -41,7 +41,7 @@ mod long;
 mod tests;
 
 use crate::footprint::of_vector;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use bucket::{Bucket, Entry, MOST_INLINE};
 #[cfg(test)]
 pub(crate) use keyed_hash::colliding;
@@ -377,12 +377,12 @@ impl Dict {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.parts(1 + self.pages.len(), |part, gathering| match part.checked_sub(1) {
-            None => self.longs.gather(gathering),
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.parts(1 + self.pages.len(), |part, repacking| match part.checked_sub(1) {
+            None => self.longs.repack(repacking),
             Some(page) => {
-                gathering.block(&mut self.pages[page]);
-                gathering.each(&mut self.pages[page], Bucket::gather);
+                repacking.block(&mut self.pages[page]);
+                repacking.each(&mut self.pages[page], Bucket::repack);
             }
         });
     }

@@ -14,7 +14,7 @@
 //! Not here: the list of the kinds, which `rdb` has.
 
 use crate::footprint::allocated;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use std::any::Any;
 
 /// A further type.
@@ -109,7 +109,7 @@ pub trait Value: Any + Send + Sync {
     fn preview(&self, most: usize) -> Vec<u8>;
 
     /// Moves the blocks of the value that lie in sparse pages.
-    fn gather(&mut self, gathering: &mut Gathering);
+    fn repack(&mut self, repacking: &mut Repacking);
 
     /// Frees about `steps` pieces of the value, of up to 4 KB each. Returns whether nothing large is left.
     fn dismantle(&mut self, steps: usize) -> bool;

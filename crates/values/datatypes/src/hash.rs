@@ -31,8 +31,8 @@ mod tests;
 use crate::dict::{self, Dict};
 use crate::flat;
 use crate::footprint::allocated;
-use crate::gather::Gathering;
 use crate::listpack::{self, Item, Listpack};
+use crate::repack::Repacking;
 pub use change::{ExpirySet, IncrementError, LATEST_EXPIRY, Persisted, SetExpiry};
 use expiry::Expiries;
 use packed::Packed;
@@ -84,10 +84,10 @@ impl LargeHash {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.parts(2, |part, gathering| match part {
-            0 => self.fields.gather(gathering),
-            _ => self.expiries.iter_mut().for_each(|expiries| expiries.gather(gathering)),
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.parts(2, |part, repacking| match part {
+            0 => self.fields.repack(repacking),
+            _ => self.expiries.iter_mut().for_each(|expiries| expiries.repack(repacking)),
         });
     }
 

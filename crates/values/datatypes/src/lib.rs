@@ -10,7 +10,7 @@
 //!     string  integer  long_double            strings, and numbers as Redis reads and writes them
 //!     stored                                  the nodes of lists and streams, uncompressed or compressed
 //!     footprint                               what blocks really take of the allocator
-//!     gather                                  moving the blocks of collections out of sparse pages
+//!     repack                                  moving the blocks of collections out of sparse pages
 //!     bits  bitfield  hyperloglog  geo        operations on strings and sorted sets: bits, counts, places on the map
 //!     vector                                  the vector instructions of the processor, for bits and HyperLogLogs
 //! ```
@@ -22,7 +22,6 @@ pub mod dict;
 pub mod extension;
 mod flat;
 pub mod footprint;
-pub mod gather;
 pub mod geo;
 pub mod hash;
 pub mod hyperloglog;
@@ -32,6 +31,7 @@ pub mod list;
 pub mod listpack;
 pub mod long_double;
 pub mod murmur;
+pub mod repack;
 pub mod set;
 pub mod sorted_set;
 pub mod stored;

@@ -26,10 +26,10 @@ mod tests;
 use crate::dict::{self, Dict, Selection, below};
 use crate::flat;
 use crate::footprint::allocated;
-use crate::gather::Gathering;
 use crate::integer::parse_i64;
 use crate::intset::{self, Intset};
 use crate::listpack::{self, Item, Listpack};
+use crate::repack::Repacking;
 pub use algebra::{difference, intersect, intersection, union};
 use std::mem;
 
@@ -91,8 +91,8 @@ impl LargeSet {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        self.members.gather(gathering)
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        self.members.repack(repacking)
     }
 
     /// Frees about `steps` pieces of the set. Returns whether nothing is left.

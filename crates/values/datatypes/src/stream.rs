@@ -52,7 +52,7 @@ pub use range::Entries;
 pub use trim::{Trim, Trimmed, Trimming};
 
 use crate::footprint::{SPARE_PART, allocated, of_tree};
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use crate::stored::{NodeBytes, Recoding, Storage};
 use compression::{Compressor, Effort};
 use node::{Node, NodeView};
@@ -466,13 +466,13 @@ impl StreamLarge {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
+    pub fn repack(&mut self, repacking: &mut Repacking) {
         let nodes = &mut self.nodes;
-        gathering.numbered(
+        repacking.numbered(
             move |from| {
                 nodes.range_mut(StreamId::from_number(from)..).map(|(id, node)| (id.to_number(), node))
             },
-            Node::gather,
+            Node::repack,
         );
     }
 

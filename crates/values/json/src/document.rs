@@ -9,7 +9,7 @@ use datatypes::extension::{
     Compact, Extension, ExtensionRef, Field, Fields, Format, Invalid, Kind, Loaded, Unfinished, Value,
 };
 use datatypes::footprint::allocated;
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 pub const FORM: u8 = 0;
 
@@ -167,8 +167,8 @@ impl Value for Document {
         text
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        self.root.gather(gathering)
+    fn repack(&mut self, repacking: &mut Repacking) {
+        self.root.repack(repacking)
     }
 
     fn dismantle(&mut self, mut steps: usize) -> bool {

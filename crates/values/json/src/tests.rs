@@ -180,7 +180,7 @@ fn a_large_document_is_moved_and_freed_in_steps() {
     let Extension::Large(mut value) = document(&text) else { panic!("the document is large") };
     let memory = value.memory();
     assert!(
-        datatypes::gather::Gathering::all(|_| true, 1, |gathering| value.gather(gathering)).0 > text.len()
+        datatypes::repack::Repacking::all(|_| true, 1, |repacking| value.repack(repacking)).0 > text.len()
     );
     assert_eq!((value.memory(), value.preview(9)), (memory, text.as_bytes()[..9].to_vec()));
     let calls = (1..).find(|_| value.dismantle(10)).expect("it ends");

@@ -20,7 +20,7 @@ use crate::parse::{Parsed, Parser, Spelling};
 use crate::view::Form;
 use crate::{Json, text};
 use datatypes::footprint::of_vector;
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 /// The most bytes of an item that lies in a run. A change within such an item scans it.
 pub const ITEM_MAX: usize = 2 << 10;
@@ -174,10 +174,10 @@ impl Node {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
+    pub fn repack(&mut self, repacking: &mut Repacking) {
         match self {
-            Node::Leaf(leaf) => gathering.block(&mut leaf.text),
-            Node::Container(container) => container.gather(gathering),
+            Node::Leaf(leaf) => repacking.block(&mut leaf.text),
+            Node::Container(container) => container.repack(repacking),
         }
     }
 

@@ -16,7 +16,7 @@
 use crate::{MAX_ARRAY, MAX_TOTAL, Refused, Room, array, math, murmur, raise, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 /// The type.
 pub static KIND: Kind =
@@ -369,9 +369,9 @@ impl Value for Bloom {
         format!("Bloom filter\nitems: {items}\ncapacity: {capacity}\nsub-filters: {filters}").into()
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.filters);
-        gathering.each(&mut self.filters, |filter, gathering| gathering.block(&mut filter.bitmap));
+    fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.filters);
+        repacking.each(&mut self.filters, |filter, repacking| repacking.block(&mut filter.bitmap));
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

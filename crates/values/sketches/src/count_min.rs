@@ -11,7 +11,7 @@
 use crate::{MAX_TOTAL, Refused, Room, array, math, murmur, raise, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 /// The type.
 pub static KIND: Kind =
@@ -184,8 +184,8 @@ impl Value for CountMin {
             .into()
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.counters);
+    fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.counters);
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

@@ -19,7 +19,7 @@
 use crate::{MAX_ARRAY, MAX_TOTAL, Refused, Room, array, murmur, raise, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Undo, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use table::{Item, Table};
 
 mod table;
@@ -350,9 +350,9 @@ impl Value for Cuckoo {
         format!("Cuckoo filter\nitems: {items}\ncapacity: {cells}\nsub-filters: {filters}").into()
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.filters);
-        gathering.each(&mut self.filters, |filter, gathering| gathering.block(&mut filter.cells));
+    fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.filters);
+        repacking.each(&mut self.filters, |filter, repacking| repacking.block(&mut filter.cells));
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

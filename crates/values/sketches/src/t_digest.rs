@@ -18,7 +18,7 @@
 use crate::{MAX_TOTAL, Refused, Room, math, raise, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 mod estimate;
 
@@ -327,8 +327,8 @@ impl Value for TDigest {
         text.into()
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.centroids);
+    fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.centroids);
     }
 
     fn dismantle(&mut self, _steps: usize) -> bool {

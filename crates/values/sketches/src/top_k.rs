@@ -18,7 +18,7 @@
 use crate::{Refused, Room, array, murmur, require};
 use datatypes::extension::{Extension, Field, Fields, Format, Invalid, Kind, Loaded, Value};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use decay::{Dice, Worn};
 
 mod decay;
@@ -294,10 +294,10 @@ impl Value for TopK {
         text
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.buckets);
-        gathering.block(&mut self.heap);
-        gathering.each(&mut self.heap, |entry, gathering| gathering.slice(&mut entry.stored_name));
+    fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.buckets);
+        repacking.block(&mut self.heap);
+        repacking.each(&mut self.heap, |entry, repacking| repacking.slice(&mut entry.stored_name));
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

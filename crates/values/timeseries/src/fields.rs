@@ -17,7 +17,7 @@ use crate::rule::{Figures, Open, Rule};
 use crate::series::{Policy, Series};
 use crate::{LATEST_TIME, Sample};
 use datatypes::extension::{Field, Format, Kind, Label, Value};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use std::fmt::Write;
 
 pub(crate) const OF_REDIS: Format = Format { name: "TSDB-TYPE", version: 9 };
@@ -177,8 +177,8 @@ impl Value for Series {
         text.into_bytes()
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        self.samples.gather(gathering);
+    fn repack(&mut self, repacking: &mut Repacking) {
+        self.samples.repack(repacking);
     }
 
     fn dismantle(&mut self, steps: usize) -> bool {

@@ -21,7 +21,7 @@ pub(crate) use journal::Change;
 pub(crate) use search::Near;
 
 use crate::rows::{Rows, copy_with_capacity};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use std::collections::BTreeSet;
 
 /// The highest level of a node.
@@ -162,13 +162,13 @@ impl<D: Measure> Graph<D> {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.parts(3, |part, gathering| match part {
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.parts(3, |part, repacking| match part {
             0 => {
-                gathering.parts(self.len(), |at, gathering| gathering.block(&mut self.nodes[at as u32].base))
+                repacking.parts(self.len(), |at, repacking| repacking.block(&mut self.nodes[at as u32].base))
             }
-            1 => self.rows.gather(gathering),
-            _ => self.nodes.gather(gathering),
+            1 => self.rows.repack(repacking),
+            _ => self.nodes.repack(repacking),
         });
     }
 

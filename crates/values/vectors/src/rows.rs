@@ -3,7 +3,7 @@
 //! 1. Rows have the positions from 0 to `len`, without holes. A removal moves the last row into the hole.
 //! 2. A chunk has a power of two of rows. Only the last chunk is not full: it doubles and halves, and no other chunk is copied.
 
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 /// The most bytes of a chunk, unless a single row has more.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -90,8 +90,8 @@ impl<T> Rows<T> {
     }
 
     /// Moves the chunks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.each(&mut self.chunks, |chunk, gathering| gathering.block(chunk));
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.each(&mut self.chunks, |chunk, repacking| repacking.block(chunk));
     }
 
     /// Undoes [`Rows::swap_remove`].

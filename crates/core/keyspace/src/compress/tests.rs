@@ -319,7 +319,7 @@ fn a_moved_value_does_not_read_as_the_one_that_had_its_place() {
         slab.survey(0, |page, class, _, _| pages.push((page, class)));
         pages.into_iter().for_each(|(page, class)| slab.evacuate(page, class));
         node.keys.expect_sparse_pages();
-        node.keys.gather_large(|_| false);
+        node.keys.repack_large(|_| false);
         while !node.keys.defragment(10_000, |_| true).done {}
     }
     assert!(node.keys.stats().moves.moved_keys >= 9000);

@@ -84,9 +84,9 @@ impl Core {
     }
 
     /// Asks for the slots that batches of this turn need.
-    pub(crate) fn borrow_gathered(&mut self) {
-        while self.loans.has_gathered() {
-            let wanting = self.loans.take_gathered();
+    pub(crate) fn borrow_collected(&mut self) {
+        while self.loans.has_collected() {
+            let wanting = self.loans.take_collected();
             match self.entries.must_wait() {
                 true => wanting.into_iter().for_each(|(batch, _)| self.park(batch, Wait::In(Queue::Room))),
                 false => self.borrow_for(wanting),

@@ -1,8 +1,8 @@
 //! The loans of one core: the slots that it borrows for its batches, and who waits to take several of its own (rule R5).
 //!
 //! ```text
-//!     batch --> gathered in this turn --> a loan: all homes are asked --> all have answered: the batches run
-//!         '---> follows a loan that is under way and has all its slots --> gathered when that loan ends
+//!     batch --> collected in this turn --> a loan: all homes are asked --> all have answered: the batches run
+//!         '---> follows a loan that is under way and has all its slots --> collected when that loan ends
 //! ```
 //!
 //! Many loans can become complete in one turn. Those that find the turn's log full keep their slots, and run in the next turns, in their order.
@@ -82,7 +82,7 @@ pub enum Taker {
 #[derive(Default)]
 pub struct Loans {
     /// Batches for which slots are to be borrowed at the end of this turn.
-    gathered: VecDeque<(Box<Batch>, Wanted)>,
+    collected: VecDeque<(Box<Batch>, Wanted)>,
     borrowed: BTreeMap<u64, Borrowed>,
     /// The loans that all homes have answered, and that have not run yet.
     complete: VecDeque<Borrowed>,
@@ -97,13 +97,13 @@ impl Loans {
         self.borrowed.is_empty()
             && self.complete.is_empty()
             && self.takers.is_empty()
-            && self.gathered.is_empty()
+            && self.collected.is_empty()
     }
 
     /// Whether batches wait for a loan that has not been asked for.
     #[inline]
-    pub fn has_gathered(&self) -> bool {
-        !self.gathered.is_empty()
+    pub fn has_collected(&self) -> bool {
+        !self.collected.is_empty()
     }
 
     /// Keeps a batch that can share a loan with others.
@@ -113,18 +113,18 @@ impl Loans {
         };
         match self.borrowed.values_mut().find(has_all) {
             Some(borrowed) => borrowed.followers.push((batch, wanted)),
-            None => self.gathered.push_back((batch, wanted)),
+            None => self.collected.push_back((batch, wanted)),
         }
     }
 
-    /// Takes as many of the gathered batches as one loan serves.
-    pub fn take_gathered(&mut self) -> Vec<(Box<Batch>, Wanted)> {
+    /// Takes as many of the collected batches as one loan serves.
+    pub fn take_collected(&mut self) -> Vec<(Box<Batch>, Wanted)> {
         let (mut count, mut bytes) = (0, 0);
-        while count < self.gathered.len().min(SHARED) && bytes < SHARED_BYTES {
-            bytes += self.gathered[count].1.bytes;
+        while count < self.collected.len().min(SHARED) && bytes < SHARED_BYTES {
+            bytes += self.collected[count].1.bytes;
             count += 1;
         }
-        self.gathered.drain(..count).collect()
+        self.collected.drain(..count).collect()
     }
 
     /// Begins a loan of all slots that these batches want. Each of its homes has to be asked.
@@ -163,7 +163,7 @@ impl Loans {
             false => borrowed.has_own |= home == borrowed.loan.runner,
         }
         if borrowed.missing == 0 {
-            self.gathered.extend(borrowed.followers.drain(..));
+            self.collected.extend(borrowed.followers.drain(..));
             self.complete.extend(self.borrowed.remove(&lent.loan));
         }
     }

@@ -118,7 +118,7 @@ impl Waste {
         if asks_for_pages {
             (shell.give_memory_back)();
         }
-        engine.keyspace.gather_large(shell.is_sparse);
+        engine.keyspace.repack_large(shell.is_sparse);
     }
 
     /// Returns how many steps of defragmentation this turn should take, if any.

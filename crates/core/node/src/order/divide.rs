@@ -538,7 +538,7 @@ impl Core {
 
     /// The next share for another core. All of them must be published before [`Core::enter`] is called.
     pub fn poll_share(&mut self) -> Option<(u8, Share)> {
-        self.borrow_gathered();
+        self.borrow_collected();
         if let Some(number) = self.entries.current.take() {
             self.send_entry(number);
         }

@@ -135,7 +135,7 @@ impl Core {
     /// Whether the core wants another turn: shares wait that may be done as soon as the last number is known, or it opens.
     pub fn has_shares(&self) -> bool {
         !self.order.waiting.is_empty() && (self.does_shares() || self.order.posts > 0)
-            || self.loans.has_gathered()
+            || self.loans.has_collected()
             || self.order.is_visited
             || self.order.admits != Admits::All
     }

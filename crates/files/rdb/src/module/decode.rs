@@ -1,4 +1,4 @@
-//! Reading the value of a further type in steps: its fields are gathered, and then its kind makes the value of them.
+//! Reading the value of a further type in steps: its fields are collected, and then its kind makes the value of them.
 //! A kind whose values may have millions of fields takes them as they come.
 
 use super::{ModuleId, tag};
@@ -7,7 +7,7 @@ use crate::read::Reader;
 use crate::{Corrupt, Lack};
 use datatypes::extension::{Extension, Fields, Format, Invalid, Kind, Loaded, ReadField, Unfinished};
 
-/// No type whose fields are gathered has more. The limit keeps a short payload from taking much memory.
+/// No type whose fields are collected has more. The limit keeps a short payload from taking much memory.
 const MOST_FIELDS: usize = 1 << 21;
 
 /// A value whose fields are coming, from whichever format.

@@ -196,7 +196,7 @@ pub struct RingIo {
     /// The application wants few bytes of each connection in a turn.
     is_sparing: bool,
     /// For how many events the sleep behind this turn waits, and for how many microseconds at most.
-    gathers: Option<(u32, u64)>,
+    coalesces: Option<(u32, u64)>,
     processor: Processor,
     stopping: bool,
     call: Option<Call>,
@@ -406,8 +406,8 @@ impl Io for RingIo {
         self.call = Some(call);
     }
 
-    fn gather(&mut self, events: u32, most_us: u64) {
-        self.gathers = Some((events, most_us));
+    fn coalesce(&mut self, events: u32, most_us: u64) {
+        self.coalesces = Some((events, most_us));
     }
 
     fn note_awake(&mut self, awake: Awake, are_all_active: bool) {

@@ -303,7 +303,7 @@ pub trait Io {
     fn call(&mut self, call: Call);
 
     /// Allows the sleep behind this turn to go on until so many events are there, for `most_us` at most. Only a ring can do that.
-    fn gather(&mut self, _events: u32, _most_us: u64) {}
+    fn coalesce(&mut self, _events: u32, _most_us: u64) {}
 
     /// Tells how long this core's thread has run and waited so far. To be called some times a second: the thread is pinned
     /// only while all cores of the node are active, and it need not share its processor.

@@ -62,7 +62,7 @@ pub struct Echo {
     had_any: bool,
     vectored: bool,
     works: bool,
-    gathers: bool,
+    coalesces: bool,
     first: Option<ConnId>,
 }
 
@@ -103,7 +103,7 @@ impl CoreApp for Echo {
         }
         match client.mode {
             Some(mode @ (b'e' | b'w' | b'g')) => {
-                self.gathers |= mode == b'g';
+                self.coalesces |= mode == b'g';
                 self.works |= mode == b'w' && !bytes.is_empty();
                 client.out.extend_from_slice(bytes);
                 if client.out.len() > HIGH_WATER && !client.paused {
@@ -262,8 +262,8 @@ impl CoreApp for Echo {
             }
             return Turn::MoreWork;
         }
-        if self.gathers {
-            io.gather(64, 400);
+        if self.coalesces {
+            io.coalesce(64, 400);
         }
         match self.stopping {
             true => Turn::Stop,
@@ -366,7 +366,7 @@ impl Server {
             had_any: false,
             vectored: options.vectored,
             works: false,
-            gathers: false,
+            coalesces: false,
             first: None,
         };
         let plane = DataPlane::start(options.engine, vec![CoreSpec { config, app }]).unwrap();

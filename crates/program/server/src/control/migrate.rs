@@ -36,7 +36,7 @@ const MOST_IDLE: usize = 64;
 /// How long an idle connection is kept, milliseconds.
 const IDLE_MS: u64 = 10_000;
 /// Up to so many bytes of commands are copied together for one write, so that small keys share a system call and a packet.
-const GATHERED: usize = 64 * 1024;
+const COLLECTED: usize = 64 * 1024;
 /// How often a lookup of a name looks whether the node stops.
 const LOOK_FOR_STOP: Duration = Duration::from_millis(100);
 
@@ -261,11 +261,11 @@ async fn restore(
         sent.push((number, parcel));
         let payload = parcel.payload.iter().map(|piece| &piece[..]);
         for piece in std::iter::once(&front[..]).chain(payload).chain([&back[..]]) {
-            if unsent.len() + piece.len() > GATHERED {
+            if unsent.len() + piece.len() > COLLECTED {
                 target.write(&unsent).await.map_err(Broken::Writing)?;
                 unsent.clear();
             }
-            match piece.len() > GATHERED {
+            match piece.len() > COLLECTED {
                 true => target.write(piece).await.map_err(Broken::Writing)?,
                 false => unsent.extend_from_slice(piece),
             }

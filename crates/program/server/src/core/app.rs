@@ -23,8 +23,8 @@ mod snapshot;
 mod sync_commit;
 
 use super::active_cores::LoadWatch;
+use super::coalesce::{COALESCE_US, Coalesce};
 use super::encrypted::{End, Handshakes, Link, Links};
-use super::gather::{GATHER_US, Gather};
 use super::lines::Lines;
 use super::load::Load;
 use super::memory_ledger::MemoryAccount;
@@ -149,7 +149,7 @@ pub struct State {
     /// Whether its last work at the desk was a write, which the replicas may lack.
     has_written: bool,
     /// Whether this core sleeps for several pipelines.
-    gather: Gather,
+    coalesce: Coalesce,
 }
 
 /// What a connection needs on the core to which it moves.
@@ -565,12 +565,12 @@ impl App {
 
     #[inline]
     fn idle_turn(&self, io: &mut dyn Io) -> Turn {
-        let State { gather, held_replies, unconfirmed, .. } = &self.state;
+        let State { coalesce, held_replies, unconfirmed, .. } = &self.state;
         let connections = || self.lines.sockets();
-        if let Some(requests) = gather.requests(io.now().mono_us, connections) {
+        if let Some(requests) = coalesce.requests(io.now().mono_us, connections) {
             // What releases the replies that are held is a single event.
             if held_replies.count() == 0 && unconfirmed.is_empty() {
-                io.gather(requests, GATHER_US);
+                io.coalesce(requests, COALESCE_US);
             }
         }
         Turn::Idle { deadline: self.next_wait(io) }
@@ -632,7 +632,7 @@ impl App {
             self.follow();
             let before = self.core.parsed();
             self.core.handle_received(node_conn(conn), bytes);
-            self.state.gather.handle_received(conn.slot(), self.core.parsed() - before, io.now().mono_us);
+            self.state.coalesce.handle_received(conn.slot(), self.core.parsed() - before, io.now().mono_us);
         }
     }
 
@@ -645,7 +645,7 @@ impl App {
 
 impl CoreApp for App {
     fn on_accept(&mut self, io: &mut dyn Io, conn: ConnId, peer: Peer) {
-        self.state.gather.handle_connected(io.now().mono_us);
+        self.state.coalesce.handle_connected(io.now().mono_us);
         if self.handshakes.count() > 0 {
             self.make_room_for_connection(io);
         }

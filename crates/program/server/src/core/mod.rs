@@ -2,8 +2,8 @@
 
 pub(crate) mod active_cores;
 mod app;
+mod coalesce;
 pub(crate) mod encrypted;
-mod gather;
 pub(crate) mod lines;
 mod load;
 mod memory_ledger;

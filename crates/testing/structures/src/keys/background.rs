@@ -64,9 +64,9 @@ impl Keys {
                 2 | 3 => core.defragment_thoroughly(),
                 4 => {
                     core.expect_sparse_pages();
-                    core.gather_large(|_| true);
+                    core.repack_large(|_| true);
                 }
-                5 => core.gather_large(|_| false),
+                5 => core.repack_large(|_| false),
                 _ => {}
             }
             (0..steps).find(|_| core.defragment(budget, |slot| home(slot) && Some(slot) != locked).done);

@@ -16,7 +16,7 @@
 
 use super::long::Longs;
 use crate::footprint::allocated;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 
 const FRONT: usize = 4;
 const ROOM_STEP: usize = 8;
@@ -130,8 +130,8 @@ impl Bucket {
     }
 
     /// Moves the block if it lies in a sparse page.
-    pub(super) fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.block)
+    pub(super) fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.block)
     }
 
     /// Returns whether a new entry should be a long one.

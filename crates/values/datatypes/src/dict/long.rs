@@ -12,7 +12,7 @@
 
 use super::keyed_hash;
 use crate::footprint::{allocated, of_vector};
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use std::mem;
 use std::ops::Range;
 
@@ -113,12 +113,12 @@ impl Longs {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub(crate) fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.each(&mut self.pages, |page, gathering| {
-            gathering.block(page);
-            gathering.each(page, |slot, gathering| match slot {
-                Slot::Used(block) => gathering.slice(block),
-                Slot::Apart(blocks) => blocks.iter_mut().for_each(|block| gathering.slice(block)),
+    pub(crate) fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.each(&mut self.pages, |page, repacking| {
+            repacking.block(page);
+            repacking.each(page, |slot, repacking| match slot {
+                Slot::Used(block) => repacking.slice(block),
+                Slot::Apart(blocks) => blocks.iter_mut().for_each(|block| repacking.slice(block)),
                 Slot::Free(_) => {}
             });
         });

@@ -5,7 +5,7 @@
 
 use crate::dict::{Dict, keyed_hash};
 use crate::footprint::allocated;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use crate::stream::{IdMap, StreamId};
 use std::collections::BTreeSet;
 use std::mem;
@@ -76,10 +76,10 @@ impl Expiries {
         allocated(mem::size_of::<Expiries>()) + self.times.memory() + self.order.memory()
     }
 
-    pub(super) fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.parts(2, |part, gathering| match part {
-            0 => self.times.gather(gathering),
-            _ => self.order.gather(gathering),
+    pub(super) fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.parts(2, |part, repacking| match part {
+            0 => self.times.repack(repacking),
+            _ => self.order.repack(repacking),
         });
     }
 

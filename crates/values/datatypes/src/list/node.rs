@@ -16,8 +16,8 @@
 
 use super::{Contents, End, Limits, NodeRef};
 use crate::footprint::{SPARE_PART, allocated, for_growth, of_vector};
-use crate::gather::Gathering;
 use crate::listpack::{self, Encoded, Item, Listpack, Pos};
+use crate::repack::Repacking;
 use crate::stored::{Recoding, Storage};
 use compression::{Compressor, Savings};
 
@@ -51,8 +51,8 @@ impl Node {
     }
 
     /// Moves the block if it lies in a sparse page.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.bytes)
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.bytes)
     }
 
     /// Makes an unpacked node: one that is this element.

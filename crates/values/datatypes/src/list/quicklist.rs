@@ -19,8 +19,8 @@ use super::node::Node;
 use super::tree::Tree;
 use super::{End, Limits, equal_places};
 use crate::footprint::{SPARE_PART, allocated};
-use crate::gather::Gathering;
 use crate::listpack::{Item, Listpack, Pos};
+use crate::repack::Repacking;
 use crate::stored::{NodeBytes, Nodes, Recoding, Storage};
 use compression::{Compressor, Savings};
 
@@ -299,8 +299,8 @@ impl Quicklist {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        self.tree.gather(gathering)
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        self.tree.repack(repacking)
     }
 
     /// Frees up to `steps` nodes. Returns whether nothing is left.

@@ -20,7 +20,7 @@
 
 use super::End;
 use super::node::Node;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use crate::stored::{Recoding, Storage};
 use compression::{Compressor, Effort, Savings};
 
@@ -57,15 +57,15 @@ enum Block {
 
 impl Block {
     /// Moves the blocks that lie in sparse pages.
-    fn gather(&mut self, gathering: &mut Gathering) {
+    fn repack(&mut self, repacking: &mut Repacking) {
         match self {
             Block::Nodes(nodes) => {
-                gathering.block(nodes);
-                gathering.each(nodes, Node::gather);
+                repacking.block(nodes);
+                repacking.each(nodes, Node::repack);
             }
             Block::Branches(branches) => {
-                gathering.block(branches);
-                gathering.each(branches, |branch, gathering| branch.block.gather(gathering));
+                repacking.block(branches);
+                repacking.each(branches, |branch, repacking| branch.block.repack(repacking));
             }
         }
     }
@@ -89,8 +89,8 @@ impl Tree {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        self.root.block.gather(gathering)
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        self.root.block.repack(repacking)
     }
 
     /// Returns the node that has the element at an index, and the element's offset in it. There must be such an

@@ -15,7 +15,7 @@ use super::index::{Address, Hash, Index, Move};
 use super::leaf::{Leaf, MOST_INLINE, Name, ROOM, compare};
 use super::leaves::{LeafId, Leaves};
 use crate::dict::{AHEAD, Longs, keyed_hash};
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use std::ops::Range;
 
 /// Into how many parts a search in a leaf divides the elements at each step.
@@ -306,11 +306,11 @@ impl Elements {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.parts(3, |part, gathering| match part {
-            0 => self.leaves.gather(gathering),
-            1 => self.longs.gather(gathering),
-            _ => self.index.gather(gathering),
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.parts(3, |part, repacking| match part {
+            0 => self.leaves.repack(repacking),
+            1 => self.longs.repack(repacking),
+            _ => self.index.repack(repacking),
         });
     }
 

@@ -24,7 +24,7 @@
 use super::leaves::LeafId;
 use crate::SCAN_GRAIN_BITS;
 use crate::footprint::allocated;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 
 /// The bits of a hash that a cell has. With a hundred million members, every second look-up reads a record in vain.
 const HASH_BITS: u32 = 27;
@@ -181,10 +181,10 @@ impl Index {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.each(&mut self.pages, |page, gathering| {
-            gathering.block(page);
-            gathering.each(page, |run, gathering| gathering.block(run));
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.each(&mut self.pages, |page, repacking| {
+            repacking.block(page);
+            repacking.each(page, |run, repacking| repacking.block(run));
         });
     }
 

@@ -4,7 +4,7 @@ use super::elements::New;
 use super::index::{Address, Hash};
 use super::tree::Tree;
 use crate::footprint::allocated;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use std::ops::Range;
 
 /// A large sorted set. OBJECT ENCODING calls it "skiplist".
@@ -48,8 +48,8 @@ impl LargeSortedSet {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        self.tree.gather(gathering)
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        self.tree.repack(repacking)
     }
 
     /// Frees about `steps` pieces of memory. Returns whether nothing is left. The set can be used for nothing else

@@ -9,7 +9,7 @@
 
 use super::leaf::Leaf;
 use crate::footprint::of_vector;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 
 const PAGE: usize = 32;
 
@@ -74,8 +74,8 @@ impl Leaves {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.each(&mut self.pages, |page, gathering| gathering.block(page));
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.each(&mut self.pages, |page, repacking| repacking.block(page));
     }
 
     /// Returns the bytes of heap in use.

@@ -23,7 +23,7 @@ use super::elements::{Elements, New};
 use super::index::Address;
 use super::leaf::{Leaf, ROOM, compare};
 use super::leaves::LeafId;
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use std::ops::Range;
 
 /// The greatest number of children of an inner node. With 60 elements in a leaf, three levels of inner nodes hold ten
@@ -256,8 +256,8 @@ impl Tree {
     }
 
     /// Moves the blocks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        self.elements.gather(gathering)
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        self.elements.repack(repacking)
     }
 
     /// Frees about `steps` pieces of memory. Returns whether nothing is left. After the first call the tree can be used for

@@ -13,7 +13,7 @@
 
 use super::id::StreamId;
 use crate::footprint::{of_tree, of_vector, with_same_capacity};
-use crate::gather::Gathering;
+use crate::repack::Repacking;
 use std::collections::btree_map::{self, BTreeMap};
 
 /// The greatest number of pairs in a chunk: 2.5 KB of the group's pending entries.
@@ -181,13 +181,13 @@ impl<V> IdMap<V> {
     }
 
     /// Moves the chunks that lie in sparse pages.
-    pub fn gather(&mut self, gathering: &mut Gathering) {
+    pub fn repack(&mut self, repacking: &mut Repacking) {
         let chunks = &mut self.chunks;
-        gathering.numbered(
+        repacking.numbered(
             move |from| {
                 chunks.range_mut(StreamId::from_number(from)..).map(|(id, chunk)| (id.to_number(), chunk))
             },
-            |chunk, gathering| gathering.block(chunk),
+            |chunk, repacking| repacking.block(chunk),
         );
     }
 

@@ -23,8 +23,8 @@
 
 use super::id::StreamId;
 use crate::footprint::{for_growth, of_vector, with_same_capacity};
-use crate::gather::Gathering;
 use crate::listpack::{self, Item, Iter, Listpack, Pos};
+use crate::repack::Repacking;
 use crate::stored::{NodeBytes, Recoding, Storage};
 use compression::{Compressor, Savings};
 use std::iter::successors;
@@ -68,8 +68,8 @@ impl Node {
     }
 
     /// Moves the block if it lies in a sparse page.
-    pub(super) fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.bytes)
+    pub(super) fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.bytes)
     }
 
     /// Makes room for an entry of so many `pairs`, which have `size` bytes. The stream can afford so many `spare` bytes.

@@ -11,7 +11,7 @@ use crate::edit::Change;
 use crate::text::{name_of, split_item};
 use crate::{Child, Json};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use std::ops::Range;
 
 /// An object gets an index of its names above so many members.
@@ -250,10 +250,10 @@ impl Container {
         self.firsts.shrink_to_fit();
     }
 
-    pub fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.block(&mut self.pieces);
-        gathering.block(&mut self.firsts);
-        gathering.each(&mut self.pieces, Piece::gather);
+    pub fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.block(&mut self.pieces);
+        repacking.block(&mut self.firsts);
+        repacking.each(&mut self.pieces, Piece::repack);
     }
 
     /// See [`Node::dismantle`]. Afterwards the container can only be dropped.

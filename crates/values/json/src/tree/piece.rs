@@ -6,7 +6,7 @@ use super::{ITEM_MAX, Node};
 use crate::text::{self, has_name, name_of, split_item};
 use crate::{Child, Json};
 use datatypes::footprint::{allocated, of_vector};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use std::ops::Range;
 
 /// A run is split above so many bytes. It may be up to three times as long, since it is split between items.
@@ -178,15 +178,15 @@ impl Piece {
         }
     }
 
-    pub fn gather(&mut self, gathering: &mut Gathering) {
+    pub fn repack(&mut self, repacking: &mut Repacking) {
         match self {
             Piece::Run(run) => {
-                gathering.block(&mut run.text);
-                gathering.block(&mut run.starts);
+                repacking.block(&mut run.text);
+                repacking.block(&mut run.starts);
             }
             Piece::Large(large) => {
-                gathering.block(&mut large.head);
-                large.node.gather(gathering);
+                repacking.block(&mut large.head);
+                large.node.repack(repacking);
             }
         }
     }

@@ -5,7 +5,7 @@ use crate::digests::digest;
 use crate::filters::{bloom, cuckoo};
 use crate::support::{any, check, fields, load, operate};
 use datatypes::extension::{Extension, ReadField, Value};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use sketches::CountMin;
 
 /// Returns values of each format that have some items.
@@ -68,8 +68,8 @@ fn any_field_may_be_wrong_or_missing() {
 fn a_value_can_be_moved_and_freed_in_steps() {
     for mut value in values() {
         let (stored, memory) = (fields(&*value), value.memory());
-        assert_eq!(Gathering::all(|_| false, 1, |gathering| value.gather(gathering)).0, 0);
-        assert!(Gathering::all(|_| true, 1, |gathering| value.gather(gathering)).0 > 0);
+        assert_eq!(Repacking::all(|_| false, 1, |repacking| value.repack(repacking)).0, 0);
+        assert!(Repacking::all(|_| true, 1, |repacking| value.repack(repacking)).0 > 0);
         assert_eq!((fields(&*value), value.memory()), (stored, memory));
         assert!((0..10).any(|_| value.dismantle(1)));
     }

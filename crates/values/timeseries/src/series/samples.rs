@@ -7,7 +7,7 @@ use super::tree::{Extent, Tree};
 use crate::aggregate::Summary;
 use crate::chunk::{Chunk, End};
 use crate::{LATEST_TIME, Sample};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use std::ops::Range;
 
 /// No new chunk has more bytes, because a sample that comes late has its chunk written anew.
@@ -228,11 +228,11 @@ impl Samples {
         self.replace(chunks..self.chunk_count(), Vec::new());
     }
 
-    pub fn gather(&mut self, gathering: &mut Gathering) {
+    pub fn repack(&mut self, repacking: &mut Repacking) {
         let sealed = self.sealed_extent().chunks;
-        gathering.parts(self.chunk_count(), |at, gathering| match &mut self.sealed {
-            Some(tree) if at < sealed => tree.gather(at, gathering),
-            _ => self.tail.iter_mut().for_each(|tail| gathering.block(&mut tail.bytes)),
+        repacking.parts(self.chunk_count(), |at, repacking| match &mut self.sealed {
+            Some(tree) if at < sealed => tree.repack(at, repacking),
+            _ => self.tail.iter_mut().for_each(|tail| repacking.block(&mut tail.bytes)),
         });
     }
 

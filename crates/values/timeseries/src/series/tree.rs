@@ -12,7 +12,7 @@ use crate::Sample;
 use crate::aggregate::Summary;
 use crate::chunk::Chunk;
 use datatypes::footprint::{allocated, of_shared};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 use std::sync::Arc;
 
 /// A node with fewer samples keeps no figures, because reading the samples is cheap.
@@ -203,12 +203,12 @@ impl Tree {
     }
 
     /// Shows the bits of the chunk with an index, unless a copy of the tree shares them.
-    pub fn gather(&mut self, at: usize, gathering: &mut Gathering) {
+    pub fn repack(&mut self, at: usize, repacking: &mut Repacking) {
         match Arc::get_mut(&mut self.0).map(|node| &mut node.part) {
-            Some(Part::Leaf(chunk)) => gathering.block(&mut chunk.bytes),
+            Some(Part::Leaf(chunk)) => repacking.block(&mut chunk.bytes),
             Some(Part::Fork([early, late], _)) => match at.checked_sub(early.extent().chunks) {
-                Some(at) => late.gather(at, gathering),
-                None => early.gather(at, gathering),
+                Some(at) => late.repack(at, repacking),
+                None => early.repack(at, repacking),
             },
             None => {}
         }

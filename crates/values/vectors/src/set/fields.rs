@@ -15,7 +15,7 @@ use super::{Quantization, VectorSet, load};
 use crate::graph::Near;
 use datatypes::extension::{Field, Format, Kind, Value};
 use datatypes::footprint::{allocated, of_tree, of_vector};
-use datatypes::gather::Gathering;
+use datatypes::repack::Repacking;
 
 /// The type of vector sets.
 pub static KIND: Kind = Kind {
@@ -149,11 +149,11 @@ impl Value for VectorSet {
         text
     }
 
-    fn gather(&mut self, gathering: &mut Gathering) {
-        gathering.parts(3, |part, gathering| match part {
-            0 => self.projection.iter_mut().for_each(|projection| gathering.block(&mut projection.matrix)),
-            1 => self.graph.gather(gathering),
-            _ => self.members.gather(gathering),
+    fn repack(&mut self, repacking: &mut Repacking) {
+        repacking.parts(3, |part, repacking| match part {
+            0 => self.projection.iter_mut().for_each(|projection| repacking.block(&mut projection.matrix)),
+            1 => self.graph.repack(repacking),
+            _ => self.members.repack(repacking),
         });
     }
 

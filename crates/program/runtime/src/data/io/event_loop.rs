@@ -71,7 +71,7 @@ impl EventLoop for Prepared {
             peers,
             msg_ring_works: crate::thread::kernel_version() >= (6, 3),
             accept_paused: false,
-            gathers: None,
+            coalesces: None,
             processor: Processor::new(config.cpu),
             stopping: false,
             call: None,
@@ -123,7 +123,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
     }
 
     pub(super) fn end_turn(&mut self) -> Turn {
-        self.io.gathers = None;
+        self.io.coalesces = None;
         let turn = self.app.end_of_turn(&mut self.io);
         self.io.end_rests();
         self.buffers.publish();
@@ -158,7 +158,7 @@ impl<A: CoreApp + Send + 'static> Loop<A> {
         if std::mem::take(&mut self.io.must_not_sleep) || !self.app.may_sleep() {
             return self.enter_without_waiting();
         }
-        let result = match (self.time_limit(), self.io.gathers) {
+        let result = match (self.time_limit(), self.io.coalesces) {
             (Some(0), _) => self.io.enter(0, None),
             (limit_us, Some((events, most_us))) => {
                 self.io.enter(events, Some(limit_us.unwrap_or(most_us).min(most_us)))

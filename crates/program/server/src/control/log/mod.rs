@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Only this folder changes the stream (`history.rs` has its ids), and only `release.rs` lets replies leave. As a rule the
-//! cores do all this by themselves (`desk.rs`). The decisions are those of [`Stream`], [`Gather`] and [`CommitPoint`].
+//! cores do all this by themselves (`desk.rs`). The decisions are those of [`Stream`], [`Coalesce`] and [`CommitPoint`].
 
 mod desk;
 mod history;
@@ -35,7 +35,7 @@ use config::AppendFsync;
 use node::Cut;
 use replication::log::Sealed;
 use replication::sync::InSync;
-use replication::{AofProgress, Appended, CommitPoint, GATHER_US, Gather, Hold, Merge, Origin, Stream};
+use replication::{AofProgress, Appended, COALESCE_US, Coalesce, CommitPoint, Hold, Merge, Origin, Stream};
 use runtime::clock::mono_us;
 use std::cell::{Cell, Ref, RefCell};
 use std::future::poll_fn;
@@ -59,7 +59,7 @@ pub struct Log {
     /// The batches that are being merged. The list is kept for its room.
     taken: Cell<Vec<Sealed>>,
     stream: RefCell<Stream>,
-    gather: RefCell<Gather>,
+    coalesce: RefCell<Coalesce>,
     /// The highest log number for which somebody has waited.
     awaited: Cell<u64>,
     desk: Arc<Desk>,
@@ -100,7 +100,7 @@ impl Log {
             inbox,
             stream: RefCell::new(Stream::new(new_id())),
             taken: Cell::default(),
-            gather: RefCell::default(),
+            coalesce: RefCell::default(),
             awaited: Cell::new(0),
             shown: Cell::new(0),
             release: Arc::clone(&desk.release),
@@ -194,14 +194,14 @@ impl Log {
             return Some(MERGED_LATEST);
         }
         let may_pause = (is_writer_busy || !self.env.lines.replies_wait()) && !self.is_leading();
-        let pauses = may_pause && self.gather.borrow_mut().handle_merge(merged, mono_us());
-        pauses.then_some(Duration::from_micros(GATHER_US))
+        let pauses = may_pause && self.coalesce.borrow_mut().handle_merge(merged, mono_us());
+        pauses.then_some(Duration::from_micros(COALESCE_US))
     }
 
     /// Has the merge make no pause until the stream has passed this number, because somebody waits for it.
     pub fn hurry(&self, number: u64) {
         self.awaited.set(self.awaited.get().max(number));
-        self.gather.borrow_mut().handle_waiter();
+        self.coalesce.borrow_mut().handle_waiter();
         self.resume.notify();
     }
 

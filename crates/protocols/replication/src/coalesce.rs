@@ -9,21 +9,21 @@
 //! 2. When somebody waits for the stream, the batches are counted anew.
 
 /// How long a pause takes, in microseconds. Replicas get a change that much later at most.
-pub const GATHER_US: u64 = 1_000;
+pub const COALESCE_US: u64 = 1_000;
 /// The length of a period, and how many batches in it are many.
-const PERIOD_US: u64 = 10 * GATHER_US;
+const PERIOD_US: u64 = 10 * COALESCE_US;
 const MANY: usize = 40;
 
 /// Counts the batches that the merge takes.
 #[derive(Debug, Default)]
-pub struct Gather {
+pub struct Coalesce {
     /// The number of the period of the last merge.
     period: u64,
     batches: usize,
     batches_before: usize,
 }
 
-impl Gather {
+impl Coalesce {
     /// Notes that somebody waits for the stream.
     pub fn handle_waiter(&mut self) {
         (self.batches, self.batches_before) = (0, 0);
@@ -46,26 +46,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn batches_that_come_seldom_are_never_gathered() {
-        let mut gather = Gather::default();
-        assert!((1..100).all(|at| !gather.handle_merge(2, at * GATHER_US)));
+    fn batches_that_come_seldom_are_never_coalesced() {
+        let mut coalesce = Coalesce::default();
+        assert!((1..100).all(|at| !coalesce.handle_merge(2, at * COALESCE_US)));
     }
 
     #[test]
     fn pauses_go_on_as_long_as_many_batches_come() {
-        let mut gather = Gather::default();
-        assert!(!gather.handle_merge(MANY - 1, 0));
-        assert!((1..100).all(|at| gather.handle_merge(5, at * GATHER_US)));
-        assert!(!gather.handle_merge(5, 100 * GATHER_US + PERIOD_US));
+        let mut coalesce = Coalesce::default();
+        assert!(!coalesce.handle_merge(MANY - 1, 0));
+        assert!((1..100).all(|at| coalesce.handle_merge(5, at * COALESCE_US)));
+        assert!(!coalesce.handle_merge(5, 100 * COALESCE_US + PERIOD_US));
     }
 
     #[test]
     fn a_client_that_waits_after_each_write_prevents_pauses() {
-        let mut gather = Gather::default();
-        assert!(gather.handle_merge(MANY, 0));
+        let mut coalesce = Coalesce::default();
+        assert!(coalesce.handle_merge(MANY, 0));
         for at in 1..1_000 {
-            gather.handle_waiter();
-            assert!(!gather.handle_merge(8, at * 20));
+            coalesce.handle_waiter();
+            assert!(!coalesce.handle_merge(8, at * 20));
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Moving the blocks of a collection together, where the allocator has left them in pages of which much is free.
 //!
-//! A collection shows its blocks to a [`Gathering`] in a fixed order. The gathering stops when its budget is used up, and remembers
+//! A collection shows its blocks to a [`Repacking`] in a fixed order. The repacking stops when its budget is used up, and remembers
 //! the place as a path of indexes. The collection may change before the next step. Then some blocks are missed, or seen twice.
 
 use std::mem;
@@ -16,7 +16,7 @@ const LOOK: usize = 192;
 
 /// A walk over the blocks of one value, in steps.
 #[derive(Debug)]
-pub struct Gathering {
+pub struct Repacking {
     is_sparse: IsSparse,
     /// Where the walk has stopped, or goes on: an index for each level, the innermost first.
     path: Vec<u128>,
@@ -28,15 +28,15 @@ pub struct Gathering {
     pub moved: usize,
 }
 
-impl Gathering {
+impl Repacking {
     /// Makes a walk that is at the beginning of a value.
-    pub fn new(is_sparse: IsSparse) -> Gathering {
-        Gathering { is_sparse, path: Vec::new(), has_stopped: false, budget: 0, cost: 0, moved: 0 }
+    pub fn new(is_sparse: IsSparse) -> Repacking {
+        Repacking { is_sparse, path: Vec::new(), has_stopped: false, budget: 0, cost: 0, moved: 0 }
     }
 
     /// Lets `show` show the blocks of the value, for about as long as it takes to move `budget` bytes. Returns whether the walk is
     /// at the end of the value.
-    pub fn step(&mut self, budget: usize, show: impl FnOnce(&mut Gathering)) -> bool {
+    pub fn step(&mut self, budget: usize, show: impl FnOnce(&mut Repacking)) -> bool {
         (self.budget, self.cost, self.moved, self.has_stopped) = (budget.max(1), 0, 0, false);
         show(self);
         !self.has_stopped
@@ -67,11 +67,11 @@ impl Gathering {
 
     /// Lets `show` show each item. `from` returns the items from a number on, each with its number.
     ///
-    /// This is one level of the path. So a function with two such lists has to make them [`Gathering::parts`].
+    /// This is one level of the path. So a function with two such lists has to make them [`Repacking::parts`].
     pub fn numbered<T, I: Iterator<Item = (u128, T)>>(
         &mut self,
         from: impl FnOnce(u128) -> I,
-        mut show: impl FnMut(T, &mut Gathering),
+        mut show: impl FnMut(T, &mut Repacking),
     ) {
         debug_assert!(!self.has_stopped, "two lists are on one level");
         for (number, item) in from(self.path.pop().unwrap_or(0)) {
@@ -90,7 +90,7 @@ impl Gathering {
     }
 
     /// Lets `show` show the parts with the numbers below `count`.
-    pub fn parts(&mut self, count: usize, show: impl FnMut(usize, &mut Gathering)) {
+    pub fn parts(&mut self, count: usize, show: impl FnMut(usize, &mut Repacking)) {
         self.numbered(
             |from| (usize::try_from(from).unwrap_or(count)..count).map(|at| (at as u128, at)),
             show,
@@ -98,16 +98,16 @@ impl Gathering {
     }
 
     /// Lets `show` show each item of a slice.
-    pub fn each<T>(&mut self, items: &mut [T], mut show: impl FnMut(&mut T, &mut Gathering)) {
-        self.parts(items.len(), |at, gathering| show(&mut items[at], gathering));
+    pub fn each<T>(&mut self, items: &mut [T], mut show: impl FnMut(&mut T, &mut Repacking)) {
+        self.parts(items.len(), |at, repacking| show(&mut items[at], repacking));
     }
 
     /// Moves the blocks of a value in steps of this budget. Returns how many bytes it has moved, and the most of one step.
-    pub fn all(is_sparse: IsSparse, budget: usize, mut show: impl FnMut(&mut Gathering)) -> (usize, usize) {
-        let (mut gathering, mut moved, mut most) = (Gathering::new(is_sparse), 0, 0);
+    pub fn all(is_sparse: IsSparse, budget: usize, mut show: impl FnMut(&mut Repacking)) -> (usize, usize) {
+        let (mut repacking, mut moved, mut most) = (Repacking::new(is_sparse), 0, 0);
         loop {
-            let is_over = gathering.step(budget, &mut show);
-            (moved, most) = (moved + gathering.moved, most.max(gathering.moved));
+            let is_over = repacking.step(budget, &mut show);
+            (moved, most) = (moved + repacking.moved, most.max(repacking.moved));
             if is_over {
                 return (moved, most);
             }
@@ -117,7 +117,7 @@ impl Gathering {
 
 #[cfg(test)]
 mod tests {
-    use super::Gathering;
+    use super::Repacking;
     use crate::collection::{Collection, Parts};
     use crate::{hash, list, set, sorted_set, stream};
 
@@ -132,14 +132,14 @@ mod tests {
         let Parts::Large(mut large) = collection.into_parts() else { panic!("{:?} is too small", T::TYPE) };
         let memory = large.memory();
         assert_eq!(
-            Gathering::all(|_| false, 1, |gathering| large.gather(gathering)),
+            Repacking::all(|_| false, 1, |repacking| large.repack(repacking)),
             (0, 0),
             "{:?}",
             T::TYPE
         );
-        let (at_once, _) = Gathering::all(|_| true, usize::MAX, |gathering| large.gather(gathering));
+        let (at_once, _) = Repacking::all(|_| true, usize::MAX, |repacking| large.repack(repacking));
         assert!(at_once > memory / 2, "{:?}: most of it is moved", T::TYPE);
-        let (in_steps, most) = Gathering::all(|_| true, 1, |gathering| large.gather(gathering));
+        let (in_steps, most) = Repacking::all(|_| true, 1, |repacking| large.repack(repacking));
         assert_eq!(in_steps, at_once, "{:?}: each block is moved once", T::TYPE);
         assert!(most < memory / 3, "{:?}: {most} of {memory} bytes in one step", T::TYPE);
         assert_eq!(large.memory(), memory, "{:?}", T::TYPE);

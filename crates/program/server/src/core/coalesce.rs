@@ -1,7 +1,7 @@
 //! Decides whether a core sleeps for several pipelines.
 //!
 //! A client that writes to a sleeping core pays for waking it. Where many clients send pipelines as fast as they can, fewer
-//! wake-ups leave them time for more commands. Any other client would only wait longer. So a core gathers requests only while
+//! wake-ups leave them time for more commands. Any other client would only wait longer. So a core coalesces requests only while
 //! every connection of the node has sent it a pipeline in the last period, and nobody has just connected.
 
 use std::mem;
@@ -15,14 +15,14 @@ const FEWEST_CLIENTS: u64 = 24;
 const PART: u64 = 3;
 const MOST_REQUESTS: u64 = 64;
 /// With fewer pipelines in a period, a wait would hardly find a second one.
-const FEWEST_PIPELINES: u64 = 2 * PERIOD_US / GATHER_US;
+const FEWEST_PIPELINES: u64 = 2 * PERIOD_US / COALESCE_US;
 /// The longest wait.
-pub const GATHER_US: u64 = 400;
+pub const COALESCE_US: u64 = 400;
 /// For so long after a client has connected, the next one may come.
 const AFTER_CONNECT_US: u64 = 3 * PERIOD_US;
 
 #[derive(Debug, Default)]
-pub struct Gather {
+pub struct Coalesce {
     /// The period of the last pipeline. The first period is 1.
     period: u64,
     /// For each place in the table of connections, the period of its last pipeline.
@@ -39,7 +39,7 @@ struct Counts {
     pipelines: u64,
 }
 
-impl Gather {
+impl Coalesce {
     pub fn handle_connected(&mut self, now_us: u64) {
         self.not_before_us = now_us + AFTER_CONNECT_US;
     }
@@ -65,7 +65,7 @@ impl Gather {
         self.current.pipelines += 1;
     }
 
-    /// Returns for how many requests the core may sleep, for [`GATHER_US`] at most. `connections` counts those of the node.
+    /// Returns for how many requests the core may sleep, for [`COALESCE_US`] at most. `connections` counts those of the node.
     #[inline]
     pub fn requests(&self, now_us: u64, connections: impl FnOnce() -> u64) -> Option<u32> {
         let Counts { clients, pipelines } = self.previous;
@@ -85,11 +85,11 @@ mod tests {
     use super::*;
 
     /// The clients send so many commands in turn, one of them every `apart_us`, for three periods. Returns the time at the end.
-    fn send(gather: &mut Gather, from_us: u64, clients: usize, commands: u64, apart_us: u64) -> u64 {
+    fn send(coalesce: &mut Coalesce, from_us: u64, clients: usize, commands: u64, apart_us: u64) -> u64 {
         let times = (from_us..from_us + 3 * PERIOD_US).step_by(apart_us as usize);
         let pieces = times.zip((0..clients).cycle());
         pieces.fold(from_us, |_, (now_us, place)| {
-            gather.handle_received(place, commands, now_us);
+            coalesce.handle_received(place, commands, now_us);
             now_us
         })
     }
@@ -105,26 +105,26 @@ mod tests {
             (23, 16, 10, 23, None),
             (48, 16, 250, 48, None),
         ] {
-            let mut gather = Gather::default();
-            let now_us = send(&mut gather, 0, clients, commands, apart_us);
-            let requests = gather.requests(now_us, || connections);
+            let mut coalesce = Coalesce::default();
+            let now_us = send(&mut coalesce, 0, clients, commands, apart_us);
+            let requests = coalesce.requests(now_us, || connections);
             assert_eq!(requests, expected, "{clients} {commands} {apart_us} {connections}");
         }
     }
 
     #[test]
     fn a_pause_or_a_new_client_ends_the_waiting() {
-        let mut gather = Gather::default();
-        let now_us = send(&mut gather, 0, 48, 16, 10);
-        assert_eq!(gather.requests(now_us + PERIOD_US, || 48), None);
-        gather.handle_received(0, 16, now_us + 2 * PERIOD_US);
-        assert_eq!(gather.requests(now_us + 2 * PERIOD_US, || 48), None);
+        let mut coalesce = Coalesce::default();
+        let now_us = send(&mut coalesce, 0, 48, 16, 10);
+        assert_eq!(coalesce.requests(now_us + PERIOD_US, || 48), None);
+        coalesce.handle_received(0, 16, now_us + 2 * PERIOD_US);
+        assert_eq!(coalesce.requests(now_us + 2 * PERIOD_US, || 48), None);
 
-        let now_us = send(&mut gather, now_us + 2 * PERIOD_US, 48, 16, 10);
-        assert_eq!(gather.requests(now_us, || 48), Some(16));
-        gather.handle_connected(now_us);
-        assert_eq!(gather.requests(now_us, || 48), None);
-        let now_us = send(&mut gather, now_us + 100, 48, 16, 10);
-        assert_eq!(gather.requests(now_us, || 48), Some(16));
+        let now_us = send(&mut coalesce, now_us + 2 * PERIOD_US, 48, 16, 10);
+        assert_eq!(coalesce.requests(now_us, || 48), Some(16));
+        coalesce.handle_connected(now_us);
+        assert_eq!(coalesce.requests(now_us, || 48), None);
+        let now_us = send(&mut coalesce, now_us + 100, 48, 16, 10);
+        assert_eq!(coalesce.requests(now_us, || 48), Some(16));
     }
 }
