@@ -10,12 +10,12 @@
 //! An error that Lua raises when it has no memory, or when the handler itself fails, does not pass the handler and stays
 //! a string.
 
-use crate::desk::{Call, Desk};
+use crate::handoff::{Call, Handoff};
 use mlua::{Function, Lua, Table, Value};
 
 /// Returns the error of a script that was killed. The code of a library is killed only when it takes too long.
-pub fn killed(desk: &Desk) -> &'static str {
-    match desk.call.get() {
+pub fn killed(handoff: &Handoff) -> &'static str {
+    match handoff.call.get() {
         Call::Library => "FUNCTION LOAD timeout",
         Call::Script | Call::Function => "Script killed by user with SCRIPT KILL...",
     }

@@ -7,7 +7,7 @@
 //!     begin_library(code) ──► the code runs ──► register, register, .. ──► end_library: all of them, or an error
 //! ```
 
-use crate::desk::Desk;
+use crate::handoff::Handoff;
 use crate::header::Flags;
 use crate::scripting::LoadError;
 use mlua::{Function, Lua, RegistryKey, Table, Value, Variadic};
@@ -168,8 +168,8 @@ pub fn is_name(name: &[u8]) -> bool {
 }
 
 /// `redis.register_function(name, callback)` or `redis.register_function{function_name = .., callback = ..}`.
-pub fn register(lua: &Lua, desk: &Desk, arguments: Variadic<Value>) -> crate::api::Outcome {
-    let mut registered = desk.registered.borrow_mut();
+pub fn register(lua: &Lua, handoff: &Handoff, arguments: Variadic<Value>) -> crate::api::Outcome {
+    let mut registered = handoff.registered.borrow_mut();
     let Some(registered) = &mut *registered else {
         return Ok(Err("redis.register_function can only be called on FUNCTION LOAD command"));
     };

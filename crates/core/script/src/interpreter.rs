@@ -5,10 +5,10 @@
 
 use crate::api;
 use crate::byte_code;
-use crate::desk::{Asked, Call, Desk, Given, Request};
 use crate::failure::{self, Failure};
 use crate::fiber::Fiber;
 use crate::functions::{Registered, Registrations};
+use crate::handoff::{Asked, Call, Given, Handoff, Request};
 use crate::libraries::{self, JsonSettings, Settings};
 use crate::native::{self, Environments, Memory};
 use crate::sandbox;
@@ -54,7 +54,7 @@ impl Server {
 /// A state of Lua with its sandbox.
 pub struct Interpreter {
     lua: Lua,
-    desk: Rc<Desk>,
+    handoff: Rc<Handoff>,
     fiber: Fiber,
     runner: Rc<Runner>,
     environments: Environments,
@@ -76,17 +76,27 @@ impl Interpreter {
     /// Starts Lua.
     pub fn new(setup: &Setup) -> mlua::Result<Interpreter> {
         let fiber = Fiber::new(STACK);
-        let desk = Rc::new(Desk::new(fiber.switch()));
+        let handoff = Rc::new(Handoff::new(fiber.switch()));
         let libraries = StdLib::TABLE | StdLib::STRING | StdLib::MATH;
         let lua = Lua::new_with(libraries, LuaOptions::new().catch_rust_panics(true))?;
         let json = libraries::install(&lua)?;
-        let environments = sandbox::build(&lua, &desk, setup.server)?;
-        let run = native::run(&lua, &desk, failure::handler(&lua)?, &environments)?;
-        native::watch(&lua, &desk)?;
+        let environments = sandbox::build(&lua, &handoff, setup.server)?;
+        let run = native::run(&lua, &handoff, failure::handler(&lua)?, &environments)?;
+        native::watch(&lua, &handoff)?;
         let memory = Memory::new(&lua)?;
         let runner = Rc::new(Runner { run, error: RefCell::default() });
         let memory_limit = setup.memory_limit;
-        Ok(Interpreter { lua, desk, fiber, runner, environments, json, request: None, memory, memory_limit })
+        Ok(Interpreter {
+            lua,
+            handoff,
+            fiber,
+            runner,
+            environments,
+            json,
+            request: None,
+            memory,
+            memory_limit,
+        })
     }
 
     /// Returns how many bytes Lua may use.
@@ -101,7 +111,7 @@ impl Interpreter {
 
     /// Begins another sequence of `math.random`.
     pub fn seed_random(&self, bits: u64) {
-        self.desk.random.seed_fully(bits);
+        self.handoff.random.seed_fully(bits);
     }
 
     /// Changes what scripts see of the server.
@@ -115,13 +125,13 @@ impl Interpreter {
     #[inline]
     pub fn inherit(&self, json: JsonSettings, has_sequence: bool) {
         self.json.set(json);
-        self.desk.random.reset(has_sequence);
+        self.handoff.random.reset(has_sequence);
     }
 
     /// Returns what the last function has left in `cjson` and `math.random`.
     #[inline]
     pub fn leftovers(&self) -> (JsonSettings, Option<u64>) {
-        (self.json.get(), self.desk.random.seeded())
+        (self.json.get(), self.handoff.random.seeded())
     }
 
     /// Compiles a script. An error is the message of Lua.
@@ -200,16 +210,16 @@ impl Interpreter {
         args: impl Iterator<Item = &'a [u8]>,
         client: Protocol,
     ) {
-        let desk = &self.desk;
-        desk.call.set(call);
-        desk.protocol.set(Protocol::Resp2);
-        desk.was_counted.set(false);
-        desk.inputs.borrow_mut().set(keys, args);
-        let mut result = desk.result.borrow_mut();
+        let handoff = &self.handoff;
+        handoff.call.set(call);
+        handoff.protocol.set(Protocol::Resp2);
+        handoff.was_counted.set(false);
+        handoff.inputs.borrow_mut().set(keys, args);
+        let mut result = handoff.result.borrow_mut();
         result.clear();
         result.set_protocol(client);
         if call == Call::Library {
-            desk.registered.replace(Some(Registrations::new(self.memory_limit)));
+            handoff.registered.replace(Some(Registrations::new(self.memory_limit)));
             self.set_function_globals(&self.environments.library_globals);
         }
         self.memory.set_limit(Some(self.memory_limit));
@@ -220,10 +230,10 @@ impl Interpreter {
     /// Gives the script the answer to its last wish, and lets it run until the next. Panics if no script runs.
     pub fn resume(&mut self, answer: Answer<'_>) -> Wish<'_> {
         if self.request.is_some() {
-            self.desk.request.set(self.request.take());
+            self.handoff.request.set(self.request.take());
         }
         let joined;
-        self.desk.give(match answer {
+        self.handoff.give(match answer {
             Answer::Go => Given::Go,
             Answer::Reply(reply) => match reply.as_bytes() {
                 Some(bytes) => Given::Reply(NonNull::from(bytes)),
@@ -238,7 +248,7 @@ impl Interpreter {
             Answer::Clock(seconds) => Given::Clock(seconds),
             Answer::Sequence(state) => Given::Sequence(state),
             Answer::Kill => {
-                self.desk.killed.set(true);
+                self.handoff.killed.set(true);
                 Given::Kill
             }
         });
@@ -246,10 +256,10 @@ impl Interpreter {
             self.finish();
             return Wish::Ended;
         }
-        self.request = self.desk.request.take();
+        self.request = self.handoff.request.take();
         let request = self.request.get_or_insert_default();
-        match self.desk.asked().expect("a script stops only to ask") {
-            Asked::Command => Wish::Command { args: request.args(), protocol: self.desk.protocol.get() },
+        match self.handoff.asked().expect("a script stops only to ask") {
+            Asked::Command => Wish::Command { args: request.args(), protocol: self.handoff.protocol.get() },
             Asked::Permission => Wish::Permission(request.args()),
             Asked::Log(level) => Wish::Log { level, text: request.bytes.bytes() },
             Asked::Replicate(replicate) => Wish::Replicate(replicate),
@@ -263,19 +273,19 @@ impl Interpreter {
     fn finish(&mut self) {
         self.memory.set_limit(None);
         self.memory.reset_collector();
-        self.desk.inputs.borrow_mut().clear();
-        if let Some(mut request) = self.desk.request.take() {
+        self.handoff.inputs.borrow_mut().clear();
+        if let Some(mut request) = self.handoff.request.take() {
             request.clear();
-            self.desk.request.set(Some(request));
+            self.handoff.request.set(Some(request));
         }
-        if self.desk.call.get() == Call::Library {
+        if self.handoff.call.get() == Call::Library {
             self.set_function_globals(&self.environments.function_globals);
         }
-        if self.desk.killed.replace(false) {
+        if self.handoff.killed.replace(false) {
             // A script that is killed while its result is written has no handler any more, and mlua makes a text of the error.
             let mut error = self.runner.error.borrow_mut();
             if error.as_ref().is_some_and(Value::is_error) {
-                let message = [b"ERR ", failure::killed(&self.desk).as_bytes()].concat();
+                let message = [b"ERR ", failure::killed(&self.handoff).as_bytes()].concat();
                 *error = Some(failure::table(&self.lua, &message).map_or(Value::Nil, Value::Table));
             }
         }
@@ -288,10 +298,10 @@ impl Interpreter {
         if let Some(error) = self.runner.error.take() {
             let Failure { text, was_counted } = failure::for_client(&error, &name());
             reply.error_bytes(&text);
-            drop(self.desk.result.take());
+            drop(self.handoff.result.take());
             return was_counted;
         }
-        let mut result = self.desk.result.borrow_mut();
+        let mut result = self.handoff.result.borrow_mut();
         if result.len() <= COPIED {
             let end = result.mark();
             reply.append_part(&result, resp::Mark::default(), end);
@@ -299,12 +309,12 @@ impl Interpreter {
         } else {
             reply.append(result.take_segments());
         }
-        self.desk.was_counted.get()
+        self.handoff.was_counted.get()
     }
 
     /// Returns what the code of a library has registered, or the message of its error.
     pub fn take_registered(&mut self) -> Result<Vec<Registered>, Vec<u8>> {
-        let mut functions = self.desk.registered.take().unwrap_or_default().functions;
+        let mut functions = self.handoff.registered.take().unwrap_or_default().functions;
         if let Some(error) = self.runner.error.take() {
             return Err(failure::of_library(&error));
         }

@@ -30,7 +30,7 @@
 //! |---|---|
 //! | `scripting.rs` | keeps scripts and libraries, and is what the host uses |
 //! | `interpreter.rs` | runs one function of Lua at a time |
-//! | `fiber.rs`, `desk.rs` | the script's own stack, and what script and host hand each other |
+//! | `fiber.rs`, `handoff.rs` | the script's own stack, and what script and host hand each other |
 //! | `sandbox.rs`, `api.rs`, `functions.rs` | what scripts find: globals, the table `redis`, `redis.register_function` |
 //! | `bounded.rs` | buffers with a limit |
 //! | `byte_code.rs` | reads compiled code |
@@ -45,11 +45,11 @@
 mod api;
 mod bounded;
 mod byte_code;
-mod desk;
 mod dialect;
 mod failure;
 mod fiber;
 mod functions;
+mod handoff;
 mod header;
 mod interpreter;
 mod libraries;

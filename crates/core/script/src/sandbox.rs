@@ -24,7 +24,7 @@
 
 use crate::Server;
 use crate::api;
-use crate::desk::Desk;
+use crate::handoff::Handoff;
 use crate::native::{self, Environments};
 use mlua::{Function, Lua, LuaString, Table, Value};
 use std::rc::Rc;
@@ -60,10 +60,10 @@ struct Sandbox<'a> {
 }
 
 /// Takes Lua's standard globals with the [`LIBRARIES`], and returns what scripts and functions have instead.
-pub fn build(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Environments> {
+pub fn build(lua: &Lua, handoff: &Rc<Handoff>, server: Server) -> mlua::Result<Environments> {
     let sandbox = Sandbox { lua, real_of: lua.create_table()?, refuse_write: native::refuse_write(lua)? };
     let standard = lua.globals();
-    sandbox.protect_builtins(&standard, desk)?;
+    sandbox.protect_builtins(&standard, handoff)?;
 
     let scripts = lua.create_table()?;
     let functions = lua.create_table()?;
@@ -73,15 +73,15 @@ pub fn build(lua: &Lua, desk: &Rc<Desk>, server: Server) -> mlua::Result<Environ
         for name in UNCHANGED.into_iter().chain(guarded).chain(loaders).chain(LIBRARIES) {
             globals.raw_set(name, sandbox.read_only_value(standard.raw_get(name)?)?)?;
         }
-        globals.raw_set("os", sandbox.read_only(&api::os(lua, desk)?)?)?;
+        globals.raw_set("os", sandbox.read_only(&api::os(lua, handoff)?)?)?;
     }
     let apis = [
-        api::common(lua, desk, server)?,
-        api::common(lua, desk, server)?,
-        api::for_libraries(lua, desk, server)?,
+        api::common(lua, handoff, server)?,
+        api::common(lua, handoff, server)?,
+        api::for_libraries(lua, handoff, server)?,
     ];
     let [of_scripts, of_functions, of_libraries] = &apis;
-    api::add_for_scripts(lua, desk, of_scripts)?;
+    api::add_for_scripts(lua, handoff, of_scripts)?;
     scripts.raw_set("redis", sandbox.read_only(of_scripts)?)?;
     functions.raw_set("redis", sandbox.read_only(of_functions)?)?;
     let library = lua.create_table()?;
@@ -152,7 +152,7 @@ impl Sandbox<'_> {
     }
 
     /// Replaces the functions that would get around read-only tables, or depend on the machine.
-    fn protect_builtins(&self, standard: &Table, desk: &Rc<Desk>) -> mlua::Result<()> {
+    fn protect_builtins(&self, standard: &Table, handoff: &Rc<Handoff>) -> mlua::Result<()> {
         let (lua, real_of) = (self.lua, &self.real_of);
         let next: Function = standard.raw_get("next")?;
         let protected_next = native::read_protected(lua, next.clone(), real_of)?;
@@ -171,11 +171,11 @@ impl Sandbox<'_> {
         table.raw_set("insert", native::write_protected(lua, table.raw_get("insert")?, real_of)?)?;
         table.raw_set("foreach", native::read_protected(lua, table.raw_get("foreach")?, real_of)?)?;
         standard.raw_set("pcall", native::pcall(lua)?)?;
-        standard.raw_set("xpcall", native::xpcall(lua, desk, standard.raw_get("xpcall")?)?)?;
+        standard.raw_set("xpcall", native::xpcall(lua, handoff, standard.raw_get("xpcall")?)?)?;
 
         let math: Table = standard.raw_get("math")?;
-        math.raw_set("random", native::random(lua, desk)?)?;
-        math.raw_set("randomseed", native::random_seed(lua, desk)?)?;
+        math.raw_set("random", native::random(lua, handoff)?)?;
+        math.raw_set("randomseed", native::random_seed(lua, handoff)?)?;
 
         // The metatable of strings is one that every script can get.
         if let Some(strings) = lua.type_metatable::<LuaString>() {

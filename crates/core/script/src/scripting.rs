@@ -1,7 +1,7 @@
 //! The scripts and libraries of one core, and what the host does with them.
 
-use crate::desk::Call;
 use crate::functions::{FunctionFacts, Libraries, Library};
+use crate::handoff::Call;
 use crate::header::{self, Flags};
 use crate::interpreter::{Interpreter, Server, Setup};
 use crate::libraries::JsonSettings;

@@ -2,7 +2,7 @@
 //!
 //! The node needs descriptors for its clients, and runs better with some kernel settings. To use io_uring it needs Linux 6.1
 //! with io_uring allowed, and memory that may be locked for its rings. Each probe asks the machine itself and reports what
-//! it found beside what is needed. Printing is the server's, and so is the choice of an engine.
+//! it found beside what is needed. Printing is the server's, and so is the choice of a backend.
 
 use crate::data::RingSizes;
 use crate::processors::{MOST_CORES, Processors};
@@ -187,7 +187,7 @@ fn can_lock(ring: &IoUring, bytes: u64) -> bool {
     registered.err().and_then(|error| error.raw_os_error()) != Some(libc::ENOMEM)
 }
 
-/// Returns what could be better on this machine, with either engine. A node runs in spite of it.
+/// Returns what could be better on this machine, with either backend. A node runs in spite of it.
 pub fn examine(needs: &Needs) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Ok(processors) = Processors::find() {

@@ -37,7 +37,7 @@ mod timerfd;
 
 /// How the data cores and the executors of a node wait for their sockets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Engine {
+pub enum Backend {
     /// With io_uring. [`doctor::io_uring_obstacle`] tells whether the machine allows that.
     Uring,
     /// With epoll, and without any call of io_uring.

@@ -1,7 +1,7 @@
 //! A pinned core that has to wait for its processor may leave it, and so may a core beside parked ones.
 
-use crate::support::engines;
-use runtime::Engine;
+use crate::support::backends;
+use runtime::Backend;
 use runtime::clock::Now;
 use runtime::data::*;
 use runtime::thread::{Awake, allowed_cpus};
@@ -30,14 +30,14 @@ impl CoreApp for Waiter {
 }
 
 /// Pins a core to each of these processors. Each must be free to use all of them after its wait, and no other.
-fn check(engine: Engine, cpus: &[usize]) {
+fn check(backend: Backend, cpus: &[usize]) {
     let (report, reports) = mpsc::channel();
     let core = |(core, &cpu): (usize, &usize)| {
         let (mut config, report) = (LoopConfig::new(core).unwrap(), report.clone());
         config.cpu = Some(cpu);
         CoreSpec { config, app: move || Waiter(report) }
     };
-    let plane = DataPlane::start(engine, cpus.iter().enumerate().map(core).collect()).unwrap();
+    let plane = DataPlane::start(backend, cpus.iter().enumerate().map(core).collect()).unwrap();
     assert!(plane.join().iter().all(Result::is_ok));
     let mut reports: Vec<_> = reports.try_iter().collect();
     reports.sort();
@@ -49,9 +49,9 @@ fn check(engine: Engine, cpus: &[usize]) {
 
 #[test]
 fn a_contended_core_may_use_the_processors_of_all_cores_and_no_others() {
-    for engine in engines() {
+    for backend in backends() {
         let allowed = allowed_cpus().unwrap();
-        check(engine, &allowed[..1]);
-        check(engine, &allowed[..allowed.len().min(2)]);
+        check(backend, &allowed[..1]);
+        check(backend, &allowed[..allowed.len().min(2)]);
     }
 }

@@ -1,10 +1,10 @@
 //! The control plane's executors: timers, sockets, tasks, mailboxes, files.
 
-use crate::support::engines;
+use crate::support::backends;
 use futures_lite::{AsyncReadExt, AsyncWriteExt};
 use runtime::control::*;
 use runtime::mailbox::{Notify, Refused, mailbox};
-use runtime::{Engine, clock, thread as threads};
+use runtime::{Backend, clock, thread as threads};
 use std::future::Future;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,7 +12,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 /// Runs a task on an executor of its own and returns what it makes.
-fn run<T, F, Fut>(engine: Engine, main: F) -> T
+fn run<T, F, Fut>(backend: Backend, main: F) -> T
 where
     T: Send + 'static,
     F: FnOnce(Ctx) -> Fut + Send + 'static,
@@ -20,7 +20,7 @@ where
 {
     let (send, receive) = mpsc::channel();
     let executor =
-        spawn_executor("test", engine, |ctx| async move { send.send(main(ctx).await).unwrap() }).unwrap();
+        spawn_executor("test", backend, |ctx| async move { send.send(main(ctx).await).unwrap() }).unwrap();
     executor.join().unwrap();
     receive.recv().unwrap()
 }
@@ -44,8 +44,8 @@ impl Drop for Directory {
 
 #[test]
 fn timers_are_never_early_and_intervals_keep_their_pace() {
-    for engine in engines() {
-        let (slept, ticks, late, quick) = run(engine, |ctx| async move {
+    for backend in backends() {
+        let (slept, ticks, late, quick) = run(backend, |ctx| async move {
             let start = clock::mono_us();
             ctx.sleep_until(start + 5_000).await;
             let slept = clock::mono_us() - start;
@@ -74,8 +74,8 @@ fn timers_are_never_early_and_intervals_keep_their_pace() {
 
 #[test]
 fn many_sleeps_end_beside_a_longer_one() {
-    for engine in engines() {
-        run(engine, |ctx| async move {
+    for backend in backends() {
+        run(backend, |ctx| async move {
             let sleep = |us| {
                 let (own, start) = (ctx.clone(), clock::mono_us());
                 ctx.spawn(async move {
@@ -96,10 +96,10 @@ fn many_sleeps_end_beside_a_longer_one() {
 
 #[test]
 fn a_connection_carries_both_ways_at_once() {
-    for engine in engines() {
+    for backend in backends() {
         let bytes: Vec<u8> = (0..3_000_000u32).map(|i| (i % 251) as u8).collect();
         let expected = bytes.clone();
-        let back = run(engine, |ctx| async move {
+        let back = run(backend, |ctx| async move {
             let listener = ctx.listen("127.0.0.1:0".parse().unwrap(), ListenOptions::default()).unwrap();
             let addr = listener.local_addr();
             let server = ctx.spawn(async move {
@@ -128,13 +128,13 @@ fn a_connection_carries_both_ways_at_once() {
 
 #[test]
 fn a_foreign_socket_is_taken_over() {
-    for engine in engines() {
+    for backend in backends() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let (server, _) = listener.accept().unwrap();
         std::io::Write::write_all(&mut client, b"ping").unwrap();
         let address = client.local_addr().unwrap();
-        run(engine, move |ctx| async move {
+        run(backend, move |ctx| async move {
             let mut stream = ctx.adopt(std::os::fd::OwnedFd::from(server)).unwrap();
             assert_eq!(stream.peer_addr(), address);
             let mut bytes = [0; 4];
@@ -152,8 +152,8 @@ fn a_foreign_socket_is_taken_over() {
 #[ignore = "needs namespaces: make test-all"]
 fn ipv6_listens_and_a_refused_connection_is_an_error() {
     ringslot_tests::namespaces::in_own_network(|| {
-        for engine in engines() {
-            run(engine, |ctx| async move {
+        for backend in backends() {
+            run(backend, |ctx| async move {
                 let listener = ctx.listen("[::1]:0".parse().unwrap(), ListenOptions::default()).unwrap();
                 let addr = listener.local_addr();
                 let client = ctx.spawn({
@@ -174,8 +174,8 @@ fn ipv6_listens_and_a_refused_connection_is_an_error() {
 
 #[test]
 fn a_panic_ends_its_task_alone() {
-    for engine in engines() {
-        run(engine, |ctx| async move {
+    for backend in backends() {
+        run(backend, |ctx| async move {
             let task: Task<()> = ctx.spawn(async { panic!("in a task") });
             assert_eq!(task.await, Err(TaskPanic("in a task".into())));
             ctx.spawn_kept(async { panic!("in a kept task") });
@@ -184,14 +184,14 @@ fn a_panic_ends_its_task_alone() {
             assert_eq!(blocked, Err(TaskPanic("while blocking".into())));
             assert_eq!(ctx.spawn_blocking(|| 5).await, Ok(5));
         });
-        let executor = spawn_executor("test", engine, |_| async { panic!("in main") }).unwrap();
+        let executor = spawn_executor("test", backend, |_| async { panic!("in main") }).unwrap();
         assert_eq!(executor.join(), Err(TaskPanic("in main".into())));
     }
 }
 
 #[test]
 fn tasks_end_with_their_handle_or_with_main() {
-    for engine in engines() {
+    for backend in backends() {
         struct Count(Arc<AtomicUsize>);
         impl Drop for Count {
             fn drop(&mut self) {
@@ -200,7 +200,7 @@ fn tasks_end_with_their_handle_or_with_main() {
         }
         let ended = Arc::new(AtomicUsize::new(0));
         let counter = ended.clone();
-        run(engine, |ctx| async move {
+        run(backend, |ctx| async move {
             let forever = |count: Count| async move {
                 std::future::pending::<()>().await;
                 drop(count);
@@ -222,7 +222,7 @@ fn tasks_end_with_their_handle_or_with_main() {
 
 #[test]
 fn a_mailbox_wakes_its_task_and_holds_its_senders_back() {
-    for engine in engines() {
+    for backend in backends() {
         const MANY: u32 = 20_000;
         let (send, mut receive) = mailbox::<u32>(16, Notify::Task);
         let foreign = send.clone();
@@ -234,7 +234,7 @@ fn a_mailbox_wakes_its_task_and_holds_its_senders_back() {
                 }
             }
         });
-        let total = run(engine, move |ctx| async move {
+        let total = run(backend, move |ctx| async move {
             let own = ctx.spawn(async move {
                 for n in 0..MANY {
                     send.push(n).await.unwrap();
@@ -254,13 +254,13 @@ fn a_mailbox_wakes_its_task_and_holds_its_senders_back() {
 
 #[test]
 fn a_mailbox_without_receiver_says_so() {
-    for engine in engines() {
+    for backend in backends() {
         let (send, receive) = mailbox(1, Notify::Task);
         send.try_push(1).unwrap();
         assert_eq!(send.try_push(2), Err(Refused::Full(2)));
         drop(receive);
         assert_eq!(send.try_push(3), Err(Refused::Closed(3)));
-        assert_eq!(run(engine, move |_| async move { send.push(4).await }), Err(4));
+        assert_eq!(run(backend, move |_| async move { send.push(4).await }), Err(4));
     }
 }
 
@@ -323,10 +323,10 @@ fn usage_and_limits_are_told() {
 
 #[test]
 fn an_executor_ends_after_the_blocking_call_of_a_cancelled_task() {
-    for engine in engines() {
+    for backend in backends() {
         let stage = Arc::new(AtomicUsize::new(0));
         let seen = Arc::clone(&stage);
-        run(engine, |ctx| async move {
+        run(backend, |ctx| async move {
             let (inner, reached) = (ctx.clone(), Arc::clone(&stage));
             let call = move || {
                 reached.store(1, Ordering::SeqCst);

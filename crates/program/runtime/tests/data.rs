@@ -1,6 +1,6 @@
 //! The data loop over real sockets: every way of setting it up serves the same bytes.
 
-use crate::support::{Event, Options, Server, all_ways, engines, pattern};
+use crate::support::{Event, Options, Server, all_ways, backends, pattern};
 use runtime::data::*;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -108,8 +108,8 @@ fn huge_and_short_values_come_in_any_order() {
 
 #[test]
 fn a_direct_receive_ends_with_its_connection() {
-    for engine in engines() {
-        let server = Server::start(Options::of(engine));
+    for backend in backends() {
+        let server = Server::start(Options::of(backend));
         let mut stream = server.connect();
         stream.write_all(b"d").unwrap();
         stream.write_all(&(100u64 << 20).to_be_bytes()).unwrap();
@@ -141,13 +141,13 @@ fn the_application_can_end_a_connection() {
 
 #[test]
 fn the_stream_to_a_client_ends_while_its_connection_stays() {
-    for engine in engines() {
-        let server = Server::start(Options::of(engine));
+    for backend in backends() {
+        let server = Server::start(Options::of(backend));
         for mode in [b"l", b"s"] {
             let (mut stream, mut back) = (server.connect(), Vec::new());
             stream.write_all(mode).unwrap();
             stream.read_to_end(&mut back).unwrap();
-            assert_eq!(back, b"!", "{engine:?}");
+            assert_eq!(back, b"!", "{backend:?}");
             drop(stream);
             server.wait_for(|event| matches!(event, Event::Closed(_, CloseReason::PeerClosed)));
         }
@@ -158,9 +158,9 @@ fn the_stream_to_a_client_ends_while_its_connection_stays() {
 #[test]
 fn what_a_turn_leaves_unread_is_served_by_later_turns() {
     runtime::thread::raise_nofile(4096).unwrap();
-    for engine in engines() {
+    for backend in backends() {
         let sizes = RingSizes { receive_buffers: 16, ..RingSizes::default() };
-        let server = Server::start(Options { sizes, ..Options::of(engine) });
+        let server = Server::start(Options { sizes, ..Options::of(backend) });
         let mut loud: Vec<_> = (0..600).map(|_| server.connect()).collect();
         let bytes = pattern(30_000);
         for stream in &mut loud {
@@ -172,7 +172,7 @@ fn what_a_turn_leaves_unread_is_served_by_later_turns() {
         let mut back = vec![0; bytes.len()];
         for stream in loud.iter_mut().rev() {
             stream.read_exact(&mut back).unwrap();
-            assert!(back == bytes, "{engine:?}");
+            assert!(back == bytes, "{backend:?}");
         }
     }
 }
@@ -248,8 +248,8 @@ fn replies_do_not_wait_for_work_that_ends_when_more_comes() {
 
 #[test]
 fn a_sleep_for_many_events_ends_although_only_one_comes() {
-    for engine in engines() {
-        let server = Server::start(Options::of(engine));
+    for backend in backends() {
+        let server = Server::start(Options::of(backend));
         let mut stream = server.connect();
         stream.write_all(b"g").unwrap();
         (0..100).for_each(|_| echo(&mut stream, b"are you there?"));
@@ -258,8 +258,8 @@ fn a_sleep_for_many_events_ends_although_only_one_comes() {
 
 #[test]
 fn a_slot_is_used_again_under_another_name() {
-    for engine in engines() {
-        let server = Server::start(Options::of(engine));
+    for backend in backends() {
+        let server = Server::start(Options::of(backend));
         let mut seen = Vec::new();
         for _ in 0..20 {
             let mut stream = server.connect();
@@ -284,8 +284,8 @@ fn a_slot_is_used_again_under_another_name() {
 
 #[test]
 fn clients_beyond_the_table_wait_for_a_place() {
-    for engine in engines() {
-        let server = Server::start(Options { max_connections: 4, ..Options::of(engine) });
+    for backend in backends() {
+        let server = Server::start(Options { max_connections: 4, ..Options::of(backend) });
         let mut streams: Vec<_> = (0..12).map(|_| server.connect()).collect();
         streams.iter_mut().for_each(|stream| stream.write_all(b"e").unwrap());
         for mut stream in streams {
@@ -296,8 +296,8 @@ fn clients_beyond_the_table_wait_for_a_place() {
 
 #[test]
 fn while_accepting_is_paused_clients_wait_in_the_backlog() {
-    for engine in engines() {
-        let server = Server::start(Options::of(engine));
+    for backend in backends() {
+        let server = Server::start(Options::of(backend));
         let mut gate = server.connect();
         for _ in 0..3 {
             gate.write_all(b"p").unwrap();
@@ -321,14 +321,14 @@ fn while_accepting_is_paused_clients_wait_in_the_backlog() {
 
 #[test]
 fn a_unix_socket_is_served_with_its_permissions() {
-    for engine in engines() {
+    for backend in backends() {
         use std::os::unix::fs::PermissionsExt;
         let path = std::env::temp_dir().join(format!("ringslot-test-{}.sock", std::process::id()));
         // What an earlier run left behind is replaced.
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         let listener = Listener::unix(&path, Some(0o700), 16).unwrap();
         assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o700);
-        let server = Server::start_with(Options::of(engine), vec![listener]);
+        let server = Server::start_with(Options::of(backend), vec![listener]);
         let mut stream = UnixStream::connect(&path).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
         stream.write_all(b"ehello").unwrap();
@@ -379,11 +379,11 @@ fn check_moved(server: &Server, mut stream: impl Read + Write) {
 
 #[test]
 fn bytes_that_move_are_seen_before_an_operation_ends() {
-    for engine in engines() {
-        let server = Server::start(Options::of(engine));
+    for backend in backends() {
+        let server = Server::start(Options::of(backend));
         check_moved(&server, server.connect());
         let path = std::env::temp_dir().join(format!("ringslot-test-moved-{}.sock", std::process::id()));
-        let server = Server::start_with(Options::of(engine), vec![Listener::unix(&path, None, 16).unwrap()]);
+        let server = Server::start_with(Options::of(backend), vec![Listener::unix(&path, None, 16).unwrap()]);
         let stream = UnixStream::connect(&path).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
         std::fs::remove_file(&path).unwrap();
@@ -416,12 +416,12 @@ fn check_taken<S: Read + Write + Send + 'static>(server: &Server, mut stream: S,
 
 #[test]
 fn bytes_that_a_slow_reader_takes_have_moved() {
-    for engine in engines() {
-        let server = Server::start(Options::of(engine));
+    for backend in backends() {
+        let server = Server::start(Options::of(backend));
         let stream = server.connect();
         check_taken(&server, stream.try_clone().unwrap(), stream);
         let path = std::env::temp_dir().join(format!("ringslot-test-taken-{}.sock", std::process::id()));
-        let server = Server::start_with(Options::of(engine), vec![Listener::unix(&path, None, 16).unwrap()]);
+        let server = Server::start_with(Options::of(backend), vec![Listener::unix(&path, None, 16).unwrap()]);
         let stream = UnixStream::connect(&path).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
         std::fs::remove_file(&path).unwrap();

@@ -3,12 +3,12 @@
 
 mod support;
 
-use runtime::Engine;
+use runtime::Backend;
 use runtime::control::{Ctx, spawn_executor};
 use runtime::thread::rss_bytes;
 use std::io::{Read, Write};
 use std::sync::Mutex;
-use support::{Event, Options, Server, engines, pattern};
+use support::{Event, Options, Server, backends, pattern};
 
 /// Each test holds this while it runs.
 static ALONE: Mutex<()> = Mutex::new(());
@@ -20,9 +20,9 @@ fn descriptors() -> usize {
 #[test]
 fn nothing_stays_behind() {
     let _alone = ALONE.lock();
-    for engine in engines() {
-        ended_connections_leave_nothing(engine);
-        clients_wait_while_descriptors_are_used_up(engine);
+    for backend in backends() {
+        ended_connections_leave_nothing(backend);
+        clients_wait_while_descriptors_are_used_up(backend);
     }
 }
 
@@ -39,16 +39,16 @@ fn tasks_that_are_cancelled_or_end_at_once_are_freed() {
         let grown = rss_bytes().unwrap().saturating_sub(before);
         assert!(grown < 6 << 20, "{grown} bytes");
     };
-    for engine in engines() {
-        assert_eq!(spawn_executor("test", engine, main).unwrap().join(), Ok(()), "{engine:?}");
+    for backend in backends() {
+        assert_eq!(spawn_executor("test", backend, main).unwrap().join(), Ok(()), "{backend:?}");
     }
 }
 
-fn ended_connections_leave_nothing(engine: Engine) {
+fn ended_connections_leave_nothing(backend: Backend) {
     let before_all = descriptors();
     let bytes = pattern(300_000);
     for (quiet_sends, registered_files) in [(true, true), (false, true), (true, false), (false, false)] {
-        let server = Server::start(Options { quiet_sends, registered_files, ..Options::of(engine) });
+        let server = Server::start(Options { quiet_sends, registered_files, ..Options::of(backend) });
         let before = descriptors();
         let (mut slots, mut accepted) = (0, 0);
         for round in 0..30 {
@@ -86,8 +86,8 @@ fn ended_connections_leave_nothing(engine: Engine) {
     assert_eq!(descriptors(), before_all);
 }
 
-fn clients_wait_while_descriptors_are_used_up(engine: Engine) {
-    let server = Server::start(Options::of(engine));
+fn clients_wait_while_descriptors_are_used_up(backend: Backend) {
+    let server = Server::start(Options::of(backend));
     let mut first = server.connect();
     first.write_all(b"e!").unwrap();
     first.read_exact(&mut [0]).unwrap();
@@ -109,14 +109,14 @@ fn clients_wait_while_descriptors_are_used_up(engine: Engine) {
 #[ignore = "needs thousands of open files: make test-all"]
 fn idle_connections_are_cheap() {
     let _alone = ALONE.lock();
-    engines().into_iter().for_each(measure_idle_connections);
+    backends().into_iter().for_each(measure_idle_connections);
 }
 
 /// Memory of this process, not the kernel's: which holds the sockets.
-fn measure_idle_connections(engine: Engine) {
+fn measure_idle_connections(backend: Backend) {
     const IDLE: usize = 4000;
     let _files = ringslot_tests::process::raise_open_files(2 * IDLE as u64 + 500).unwrap();
-    let server = Server::start(Options { max_connections: IDLE as u32, ..Options::of(engine) });
+    let server = Server::start(Options { max_connections: IDLE as u32, ..Options::of(backend) });
     let before = runtime::thread::usage().rss_bytes;
     let mut streams: Vec<_> = (0..IDLE).map(|_| server.connect()).collect();
     for stream in &mut streams {

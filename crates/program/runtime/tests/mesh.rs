@@ -1,6 +1,6 @@
 //! Two data cores that talk by the mesh, sleep, wake each other, and hear mailboxes.
 
-use crate::support::engines;
+use crate::support::backends;
 use cross_core::sleep::cores_in;
 use runtime::clock::Now;
 use runtime::data::*;
@@ -113,7 +113,7 @@ impl CoreApp for Pinger {
 
 #[test]
 fn cores_sleep_and_wake_each_other_without_losing_a_message() {
-    for engine in engines() {
+    for backend in backends() {
         let mut mesh = Mesh::new(2, 64);
         let (report, reports) = mpsc::channel();
         let mut orders: Vec<Sender<Order>> = Vec::new();
@@ -138,7 +138,7 @@ fn cores_sleep_and_wake_each_other_without_losing_a_message() {
             };
             cores.push(CoreSpec { config, app });
         }
-        let plane = DataPlane::start(engine, cores).unwrap();
+        let plane = DataPlane::start(backend, cores).unwrap();
         let in_time = Duration::from_secs(30);
 
         // One at a time: both sleep between any two messages.
@@ -184,9 +184,9 @@ impl CoreApp for Fails {
 
 #[test]
 fn a_core_that_panics_is_reported() {
-    for engine in engines() {
+    for backend in backends() {
         let config = LoopConfig::new(0).unwrap();
-        let plane = DataPlane::start(engine, vec![CoreSpec { config, app: || Fails }]).unwrap();
+        let plane = DataPlane::start(backend, vec![CoreSpec { config, app: || Fails }]).unwrap();
         assert_eq!(plane.wait_any(), Some(0));
         let message = plane.join().remove(0).unwrap_err().to_string();
         assert_eq!(message, "core 0 panicked: the application failed");
@@ -195,7 +195,7 @@ fn a_core_that_panics_is_reported() {
 
 #[test]
 fn a_plane_that_cannot_start_all_cores_starts_none() {
-    for engine in engines() {
+    for backend in backends() {
         let cores = (0..2)
             .map(|core| {
                 let mut config = LoopConfig::new(core).unwrap();
@@ -204,7 +204,7 @@ fn a_plane_that_cannot_start_all_cores_starts_none() {
                 CoreSpec { config, app: || Fails }
             })
             .collect();
-        let error = DataPlane::start(engine, cores).err().unwrap();
+        let error = DataPlane::start(backend, cores).err().unwrap();
         assert!(matches!(error, StartError::Thread { core: 1, .. }), "{error}");
     }
 }

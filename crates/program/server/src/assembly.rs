@@ -19,7 +19,7 @@ use runtime::control::Executor;
 use runtime::data::{Bell, Relief};
 use runtime::mailbox::{Notify, Receiver, Sender, mailbox};
 use runtime::mesh::Mesh;
-use runtime::{Engine, random_u64};
+use runtime::{Backend, random_u64};
 use state::facts::{NodeFacts, Shell, StartFacts};
 use state::replication::PrimaryFacts;
 use std::error::Error;
@@ -99,7 +99,7 @@ pub fn assemble(
     let shared_settings = admin::SharedSettings::load(&config)?;
     let shared_indexes = admin::SharedIndexes::load(&config)?;
     let (config, cores) = (&Arc::new(config), bells.len());
-    let engine = if facts.start.uses_epoll { Engine::Epoll } else { Engine::Uring };
+    let backend = if facts.start.uses_epoll { Backend::Epoll } else { Backend::Uring };
     let unix_path = config.unixsocket().map(|path| String::from_utf8_lossy(path).into_owned());
     let lines = Arc::new(Lines::new(cores, unix_path.unwrap_or_default()));
     let (core_boxes, inboxes): (Vec<Sender<Inbound>>, Vec<Receiver<Inbound>>) =
@@ -134,7 +134,7 @@ pub fn assemble(
             stored_offset: stored.as_ref().and_then(|stored| stored.offset),
             seed: random_u64()?,
             listen: listening::bus_addresses(config)?,
-            engine,
+            backend,
         })?),
     };
     let mut mesh: Mesh<Message, Share> = Mesh::new(cores, RING);

@@ -1,10 +1,10 @@
-//! Chooses the I/O engine, and reports what the machine lacks: for `ringslot doctor`, and before a node starts.
+//! Chooses the I/O backend, and reports what the machine lacks: for `ringslot doctor`, and before a node starts.
 //!
 //! The checks are in `runtime::doctor`. Only one finding stops a node, before it touches a file or a port: that io_uring
 //! cannot be used, with `io-engine uring`. Other findings only make a line in the log.
 
 use config::IoEngine;
-use runtime::Engine;
+use runtime::Backend;
 use runtime::doctor::{Finding, Needs, Obstacle, examine, io_uring_obstacle};
 use runtime::processors::Processors;
 use std::error::Error;
@@ -39,10 +39,10 @@ fn io_engine(name: &str) -> Result<IoEngine, &'static str> {
     }
 }
 
-/// The engine that a node takes on this machine.
+/// The backend that a node takes on this machine.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Choice {
-    pub engine: Engine,
+    pub backend: Backend,
     /// Why, in one word for INFO: `configured`, `available`, or the reason of the obstacle.
     pub reason: &'static str,
     /// What keeps the node from using io_uring, if that was wanted.
@@ -53,17 +53,17 @@ impl Choice {
     /// `probe` tries io_uring. It is not called for `io-engine epoll`, because a seccomp filter may kill for that.
     fn new(wanted: IoEngine, probe: impl FnOnce() -> Option<Obstacle>) -> Choice {
         let obstacle = if wanted == IoEngine::Epoll { None } else { probe() };
-        let (engine, reason) = match (wanted, &obstacle) {
-            (IoEngine::Epoll, _) => (Engine::Epoll, "configured"),
-            (IoEngine::Uring, _) => (Engine::Uring, "configured"),
-            (IoEngine::Auto, None) => (Engine::Uring, "available"),
-            (IoEngine::Auto, Some(obstacle)) => (Engine::Epoll, obstacle.reason),
+        let (backend, reason) = match (wanted, &obstacle) {
+            (IoEngine::Epoll, _) => (Backend::Epoll, "configured"),
+            (IoEngine::Uring, _) => (Backend::Uring, "configured"),
+            (IoEngine::Auto, None) => (Backend::Uring, "available"),
+            (IoEngine::Auto, Some(obstacle)) => (Backend::Epoll, obstacle.reason),
         };
-        Choice { engine, reason, obstacle: obstacle.map(|obstacle| obstacle.finding) }
+        Choice { backend, reason, obstacle: obstacle.map(|obstacle| obstacle.finding) }
     }
 
     fn can_run(&self) -> bool {
-        self.engine == Engine::Epoll || self.obstacle.is_none()
+        self.backend == Backend::Epoll || self.obstacle.is_none()
     }
 }
 
@@ -77,7 +77,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     Ok(if choice.can_run() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Chooses the engine of a node, and logs what could be better. Fails if the node could not run on this machine.
+/// Chooses the backend of a node, and logs what could be better. Fails if the node could not run on this machine.
 pub fn check_at_start(wanted: IoEngine, cores: usize) -> Result<Choice, Box<dyn Error>> {
     let choice = Choice::new(wanted, || io_uring_obstacle(&needs(cores)));
     examine(&needs(cores)).iter().for_each(|finding| tracing::warn!("{}", one_line(finding)));
@@ -91,7 +91,7 @@ pub fn check_at_start(wanted: IoEngine, cores: usize) -> Result<Choice, Box<dyn 
     Ok(choice)
 }
 
-/// Returns what a node with this number of cores needs, with the default numbers of clients and backlog. The engine does
+/// Returns what a node with this number of cores needs, with the default numbers of clients and backlog. The backend does
 /// not depend on these two.
 fn needs(cores: usize) -> Needs {
     Needs { cores, executors: EXECUTORS, max_clients: 10_000, backlog: 511 }
@@ -106,8 +106,8 @@ fn report(cores: usize, processors: &Processors, choice: &Choice, findings: &[Fi
     let (major, minor) = runtime::thread::kernel_version();
     let plural = if cores == 1 { "" } else { "s" };
     let best = processors.best_cores();
-    let engine = if choice.engine == Engine::Epoll { "epoll" } else { "io_uring" };
-    let mut text = format!("Linux {major}.{minor}, {processors}, {cores} data core{plural} with {engine}\n");
+    let backend = if choice.backend == Backend::Epoll { "epoll" } else { "io_uring" };
+    let mut text = format!("Linux {major}.{minor}, {processors}, {cores} data core{plural} with {backend}\n");
     if cores != best {
         text += &format!("By itself (`cores 0`) a node takes {best} here.\n");
     }
@@ -145,14 +145,14 @@ mod tests {
 
     #[test]
     fn auto_takes_epoll_only_behind_an_obstacle() {
-        let told = |choice: Choice| (choice.engine, choice.reason, choice.can_run());
-        assert_eq!(told(Choice::new(IoEngine::Auto, || None)), (Engine::Uring, "available", true));
-        assert_eq!(told(Choice::new(IoEngine::Auto, too_old)), (Engine::Epoll, "too_old", true));
-        assert_eq!(told(Choice::new(IoEngine::Uring, || None)), (Engine::Uring, "configured", true));
-        assert_eq!(told(Choice::new(IoEngine::Uring, too_old)), (Engine::Uring, "configured", false));
+        let told = |choice: Choice| (choice.backend, choice.reason, choice.can_run());
+        assert_eq!(told(Choice::new(IoEngine::Auto, || None)), (Backend::Uring, "available", true));
+        assert_eq!(told(Choice::new(IoEngine::Auto, too_old)), (Backend::Epoll, "too_old", true));
+        assert_eq!(told(Choice::new(IoEngine::Uring, || None)), (Backend::Uring, "configured", true));
+        assert_eq!(told(Choice::new(IoEngine::Uring, too_old)), (Backend::Uring, "configured", false));
         assert_eq!(
             told(Choice::new(IoEngine::Epoll, || panic!("a probe"))),
-            (Engine::Epoll, "configured", true)
+            (Backend::Epoll, "configured", true)
         );
     }
 

@@ -16,7 +16,7 @@ use runtime::data::{Bell, CoreSpec, DataPlane, Listener, LoopConfig, RingSizes};
 use runtime::mailbox::Sender;
 use runtime::memory_limit::MemoryLimits;
 use runtime::processors::{MOST_CORES, Processors};
-use runtime::{Engine, thread};
+use runtime::{Backend, thread};
 use state::facts::NodeFacts;
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -86,7 +86,7 @@ fn run(
     let unwritable = data_directory::why_files_fail(&config);
     facts.start.starts_unable_to_save = unwritable.is_some() && !config.save().is_empty();
     notes.extend(unwritable.into_iter().chain(config.warning_of_memory()));
-    (facts.start.uses_epoll, facts.start.io_engine_reason) = (io.engine == Engine::Epoll, io.reason);
+    (facts.start.uses_epoll, facts.start.io_engine_reason) = (io.backend == Backend::Epoll, io.reason);
     facts.start.supervisor = supervisor.name();
     facts.core_ports = listening::core_ports(&config, facts.cores)?;
     let facts = Arc::new(facts);
@@ -108,7 +108,7 @@ fn run(
     admin_port::start(control.access(), facts)?;
     let specs = loops.into_iter().zip(apps).map(|(config, app)| CoreSpec { config, app }).collect();
     let _ = control.admin().try_push(ToAdmin::Listens(addresses));
-    let plane = DataPlane::start(io.engine, specs)?;
+    let plane = DataPlane::start(io.backend, specs)?;
     let _ = control.admin().try_push(ToAdmin::Started(supervisor));
     stop_on_signal(control.admin());
     // Without one of its cores, the node could not serve all of its slots.

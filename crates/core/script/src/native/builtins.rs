@@ -4,8 +4,8 @@
 //! writes (`sandbox.rs` makes them). Functions that pass over metatables, such as `rawset`, are wrapped here: they find
 //! the real table in `real_of`.
 
-use super::{address, closure, desk_of, push, raise_at_caller};
-use crate::desk::{Asked, Desk, Given};
+use super::{address, closure, handoff_of, push, raise_at_caller};
+use crate::handoff::{Asked, Given, Handoff};
 use mlua::ffi::{self, lua_State};
 use mlua::{Function, Lua, Table};
 use std::ffi::c_int;
@@ -151,9 +151,9 @@ pub fn pcall(lua: &Lua) -> mlua::Result<Function> {
 
 /// Makes `xpcall`. When a script is killed, its own handlers are not called: Lua calls no hooks meanwhile, so nothing could
 /// stop them.
-pub fn xpcall(lua: &Lua, desk: &Rc<Desk>, original: Function) -> mlua::Result<Function> {
+pub fn xpcall(lua: &Lua, handoff: &Rc<Handoff>, original: Function) -> mlua::Result<Function> {
     unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
-        // SAFETY: the second argument is replaced only if it is a function. The address of the desk is the second upvalue.
+        // SAFETY: the second argument is replaced only if it is a function. The address of the handoff is the second upvalue.
         unsafe {
             if ffi::lua_type(state, 2) == ffi::LUA_TFUNCTION {
                 ffi::lua_pushvalue(state, ffi::lua_upvalueindex(2));
@@ -165,11 +165,11 @@ pub fn xpcall(lua: &Lua, desk: &Rc<Desk>, original: Function) -> mlua::Result<Fu
         }
     }
 
-    /// Calls the script's handler with an error. The upvalues are the desk and the handler.
+    /// Calls the script's handler with an error. The upvalues are the handoff and the handler.
     unsafe extern "C-unwind" fn handle(state: *mut lua_State) -> c_int {
         // SAFETY: there is one argument, the error.
         unsafe {
-            if !desk_of(state).killed.get() {
+            if !handoff_of(state).killed.get() {
                 ffi::lua_pushvalue(state, ffi::lua_upvalueindex(2));
                 ffi::lua_insert(state, 1);
                 ffi::lua_call(state, 1, 1);
@@ -178,16 +178,16 @@ pub fn xpcall(lua: &Lua, desk: &Rc<Desk>, original: Function) -> mlua::Result<Fu
         1
     }
     // SAFETY: `call` keeps the rules, and these are its upvalues.
-    unsafe { closure(lua, call, (original, address(lua, desk))) }
+    unsafe { closure(lua, call, (original, address(lua, handoff))) }
 }
 
 /// Makes `math.random`.
-pub fn random(lua: &Lua, desk: &Rc<Desk>) -> mlua::Result<Function> {
+pub fn random(lua: &Lua, handoff: &Rc<Handoff>) -> mlua::Result<Function> {
     unsafe extern "C-unwind" fn random(state: *mut lua_State) -> c_int {
         // SAFETY: the arguments are checked before they are used.
         unsafe {
-            let desk = desk_of(state);
-            let share = desk.random.next(|| match desk.ask(Asked::Sequence) {
+            let handoff = handoff_of(state);
+            let share = handoff.random.next(|| match handoff.ask(Asked::Sequence) {
                 Given::Sequence(seeded) => Some(seeded),
                 _ => None,
             });
@@ -208,19 +208,19 @@ pub fn random(lua: &Lua, desk: &Rc<Desk>) -> mlua::Result<Function> {
         }
         1
     }
-    // SAFETY: `random` keeps the rules, and the desk is its only upvalue.
-    unsafe { closure(lua, random, address(lua, desk)) }
+    // SAFETY: `random` keeps the rules, and the handoff is its only upvalue.
+    unsafe { closure(lua, random, address(lua, handoff)) }
 }
 
 /// Makes `math.randomseed`.
-pub fn random_seed(lua: &Lua, desk: &Rc<Desk>) -> mlua::Result<Function> {
+pub fn random_seed(lua: &Lua, handoff: &Rc<Handoff>) -> mlua::Result<Function> {
     unsafe extern "C-unwind" fn seed(state: *mut lua_State) -> c_int {
         // SAFETY: the argument is checked before it is used.
-        unsafe { desk_of(state).random.seed(ffi::luaL_checkinteger(state, 1) as i32) };
+        unsafe { handoff_of(state).random.seed(ffi::luaL_checkinteger(state, 1) as i32) };
         0
     }
-    // SAFETY: `seed` keeps the rules, and the desk is its only upvalue.
-    unsafe { closure(lua, seed, address(lua, desk)) }
+    // SAFETY: `seed` keeps the rules, and the handoff is its only upvalue.
+    unsafe { closure(lua, seed, address(lua, handoff)) }
 }
 
 /// Pushes the real table if the first argument stands for one. Returns whether it does.

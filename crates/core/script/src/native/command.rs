@@ -2,9 +2,9 @@
 
 use super::budget::{budget_memory_limit, budget_out_of_memory};
 use super::value::{push_error, push_value};
-use super::{address, closure, desk_of, text};
-use crate::desk::{Asked, Desk, Given};
+use super::{address, closure, handoff_of, text};
 use crate::failure::killed;
+use crate::handoff::{Asked, Given, Handoff};
 use crate::number;
 use mlua::ffi::{self, lua_State};
 use mlua::{Function, Lua};
@@ -23,14 +23,14 @@ pub enum Mode {
 }
 
 /// Makes the function that asks the host for commands.
-pub fn command(lua: &Lua, desk: &Rc<Desk>, mode: Mode) -> mlua::Result<Function> {
+pub fn command(lua: &Lua, handoff: &Rc<Handoff>, mode: Mode) -> mlua::Result<Function> {
     let function = match mode {
         Mode::Call => call,
         Mode::Try => try_call,
         Mode::Check => check,
     };
-    // SAFETY: the functions keep the rules, and the desk is their only upvalue.
-    unsafe { closure(lua, function, address(lua, desk)) }
+    // SAFETY: the functions keep the rules, and the handoff is their only upvalue.
+    unsafe { closure(lua, function, address(lua, handoff)) }
 }
 
 unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
@@ -68,17 +68,17 @@ unsafe extern "C-unwind" fn check(state: *mut lua_State) -> c_int {
 unsafe fn ask(state: *mut lua_State, asked: Asked) -> bool {
     // SAFETY: the arguments are read before the stack is cleared. What the host gives is there until we ask again.
     unsafe {
-        let desk = desk_of(state);
-        let problem = read_command(state, desk);
+        let handoff = handoff_of(state);
+        let problem = read_command(state, handoff);
         ffi::lua_settop(state, 0);
         if let Some(problem) = problem {
             push_error(state, problem, false);
             return true;
         }
-        match desk.ask(asked) {
+        match handoff.ask(asked) {
             Given::Reply(reply) => {
                 let reply = reply.as_ref();
-                push_value(state, reply, desk.protocol.get());
+                push_value(state, reply, handoff.protocol.get());
                 return reply.first() == Some(&b'-');
             }
             Given::TooLarge => budget_out_of_memory(state),
@@ -93,7 +93,7 @@ unsafe fn ask(state: *mut lua_State, asked: Asked) -> bool {
             Given::Go | Given::Clock(_) | Given::Sequence(_) => {
                 push_error(state, b"The command was not answered", false)
             }
-            Given::Kill => push_error(state, killed(desk).as_bytes(), false),
+            Given::Kill => push_error(state, killed(handoff).as_bytes(), false),
         }
     }
     true
@@ -104,16 +104,16 @@ unsafe fn ask(state: *mut lua_State, asked: Asked) -> bool {
 /// # Safety
 ///
 /// The caller is a function of Lua. This raises no error, since it only reads strings.
-unsafe fn read_command(state: *mut lua_State, desk: &Desk) -> Option<&'static [u8]> {
+unsafe fn read_command(state: *mut lua_State, handoff: &Handoff) -> Option<&'static [u8]> {
     // SAFETY: the indices are those of the arguments.
     let count = unsafe { ffi::lua_gettop(state) };
     if count == 0 {
         return Some(b"Please specify at least one argument for this redis lib call");
     }
-    if !desk.can_ask() {
+    if !handoff.can_ask() {
         return Some(b"Commands can only be called by a running script");
     }
-    let mut request = desk.request.take().unwrap_or_default();
+    let mut request = handoff.request.take().unwrap_or_default();
     // SAFETY: this only reads a field.
     request.begin_command(count as usize, unsafe { budget_memory_limit(state) });
     let mut are_strings = true;
@@ -128,7 +128,7 @@ unsafe fn read_command(state: *mut lua_State, desk: &Desk) -> Option<&'static [u
         }
     }
     let is_short = !are_strings || request.end_command();
-    desk.request.set(Some(request));
+    handoff.request.set(Some(request));
     match (are_strings, is_short) {
         (false, _) => Some(b"Lua redis lib command arguments must be strings or integers"),
         (true, false) => Some(b"The command is too long"),
@@ -136,7 +136,7 @@ unsafe fn read_command(state: *mut lua_State, desk: &Desk) -> Option<&'static [u
     }
 }
 
-fn push_number(request: &mut crate::desk::Request, argument: f64) {
+fn push_number(request: &mut crate::handoff::Request, argument: f64) {
     match number::as_integer(argument) {
         Some(integer) => request.push_arg(&resp::format_integer(integer)),
         None => {

@@ -1,8 +1,8 @@
 //! `redis.log`. It may have thousands of arguments, for which `mlua` has too few handles.
 
 use super::value::push_error;
-use super::{address, closure, desk_of, text};
-use crate::desk::{Asked, Desk};
+use super::{address, closure, handoff_of, text};
+use crate::handoff::{Asked, Handoff};
 use crate::wish::LogLevel;
 use mlua::ffi::{self, lua_State};
 use mlua::{Function, Lua};
@@ -13,9 +13,9 @@ use std::rc::Rc;
 const LONGEST: usize = 64 << 10;
 
 /// Makes `redis.log`.
-pub fn log(lua: &Lua, desk: &Rc<Desk>) -> mlua::Result<Function> {
-    // SAFETY: `call` keeps the rules, and the desk is its only upvalue.
-    unsafe { closure(lua, call, address(lua, desk)) }
+pub fn log(lua: &Lua, handoff: &Rc<Handoff>) -> mlua::Result<Function> {
+    // SAFETY: `call` keeps the rules, and the handoff is its only upvalue.
+    unsafe { closure(lua, call, address(lua, handoff)) }
 }
 
 unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
@@ -37,8 +37,8 @@ unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
         for index in 2..=count {
             text(state, index);
         }
-        let desk = desk_of(state);
-        let mut request = desk.request.take().unwrap_or_default();
+        let handoff = handoff_of(state);
+        let mut request = handoff.request.take().unwrap_or_default();
         request.begin_text(LONGEST);
         for index in 2..=count {
             let Some(piece) = text(state, index) else { continue };
@@ -47,8 +47,8 @@ unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
                 request.bytes.extend_from_slice(&part[..part.len().min(room)]);
             }
         }
-        desk.request.set(Some(request));
-        desk.ask(Asked::Log(level));
+        handoff.request.set(Some(request));
+        handoff.ask(Asked::Log(level));
     }
     0
 }

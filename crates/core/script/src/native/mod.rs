@@ -15,10 +15,10 @@
 //!
 //! 1. Lua raises an error by `longjmp`, which skips destructors. So while a function of Lua is called that can raise one
 //!    (because it allocates, calls a script or is made for it), no frame has a value with a destructor. References into
-//!    the desk are taken without guards for the same reason.
+//!    the handoff are taken without guards for the same reason.
 //! 2. They do not panic: nothing may unwind through frames of C.
 //! 3. A function gets at least `LUA_MINSTACK` (20) free places on Lua's stack. One that needs more checks for them.
-//! 4. The first upvalue of a function that needs the desk is its address. The Lua state owns a reference to the desk, so
+//! 4. The first upvalue of a function that needs the handoff is its address. The Lua state owns a reference to the handoff, so
 //!    it is there as long as the function.
 
 #![allow(unsafe_code)]
@@ -43,7 +43,7 @@ pub use memory::Memory;
 pub use pause::watch;
 pub use run::{Environments, run};
 
-use crate::desk::Desk;
+use crate::handoff::Handoff;
 use mlua::ffi::{self, lua_State};
 use mlua::{Function, IntoLuaMulti, LightUserData, Lua, Table, Value};
 use std::ffi::{CStr, c_char, c_int, c_void};
@@ -63,20 +63,20 @@ unsafe fn closure(
     unsafe { lua.exec_raw(upvalues, |state| ffi::lua_pushcclosure(state, function, ffi::lua_gettop(state))) }
 }
 
-/// Returns the desk's address as an upvalue, and lets the Lua state keep the desk.
-fn address(lua: &Lua, desk: &Rc<Desk>) -> LightUserData {
-    lua.set_app_data(Rc::clone(desk));
-    LightUserData(Rc::as_ptr(desk) as *mut c_void)
+/// Returns the handoff's address as an upvalue, and lets the Lua state keep the handoff.
+fn address(lua: &Lua, handoff: &Rc<Handoff>) -> LightUserData {
+    lua.set_app_data(Rc::clone(handoff));
+    LightUserData(Rc::as_ptr(handoff) as *mut c_void)
 }
 
-/// Returns the desk of the running function.
+/// Returns the handoff of the running function.
 ///
 /// # Safety
 ///
 /// The function's first upvalue is from [`address`].
-unsafe fn desk_of<'a>(state: *mut lua_State) -> &'a Desk {
-    // SAFETY: by rule 4 the desk lives longer than the function.
-    unsafe { &*ffi::lua_touserdata(state, ffi::lua_upvalueindex(1)).cast::<Desk>() }
+unsafe fn handoff_of<'a>(state: *mut lua_State) -> &'a Handoff {
+    // SAFETY: by rule 4 the handoff lives longer than the function.
+    unsafe { &*ffi::lua_touserdata(state, ffi::lua_upvalueindex(1)).cast::<Handoff>() }
 }
 
 /// Pushes a string.

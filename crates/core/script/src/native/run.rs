@@ -2,8 +2,8 @@
 
 use super::reply::{FIELDS, Writer};
 use super::value::push_strings;
-use super::{address, closure, desk_of, pause};
-use crate::desk::{Call, Desk};
+use super::{address, closure, handoff_of, pause};
+use crate::handoff::{Call, Handoff};
 use mlua::ffi::{self, lua_State};
 use mlua::{Function, IntoLua, Lua, Table, Value};
 use resp::Protocol;
@@ -26,7 +26,7 @@ pub struct Environments {
     pub apis: [Table; 3],
 }
 
-// The upvalues of `call`, after the desk.
+// The upvalues of `call`, after the handoff.
 const HANDLER: c_int = 2;
 const GLOBALS: c_int = 3;
 const SCRIPTS: c_int = 4;
@@ -35,17 +35,17 @@ const KEYS: c_int = 6;
 const ARGV: c_int = 7;
 const FIRST_FIELD: c_int = 8;
 
-/// Makes the function that runs scripts. It gets a compiled function, and finds everything else on the desk. It returns
+/// Makes the function that runs scripts. It gets a compiled function, and finds everything else in the handoff. It returns
 /// nothing, or the error with which the function has failed. `handler` gets errors where they are raised, and returns
 /// what the caller sees instead.
 pub fn run(
     lua: &Lua,
-    desk: &Rc<Desk>,
+    handoff: &Rc<Handoff>,
     handler: Function,
     environments: &Environments,
 ) -> mlua::Result<Function> {
     let mut upvalues = vec![
-        Value::LightUserData(address(lua, desk)),
+        Value::LightUserData(address(lua, handoff)),
         Value::Function(handler),
         Value::Table(environments.globals.clone()),
         Value::Table(environments.scripts.clone()),
@@ -60,11 +60,11 @@ pub fn run(
 
 unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
     use ffi::lua_upvalueindex as upvalue;
-    // SAFETY: the desk's buffers are used by nobody else while a script begins and ends, and no guard has to be dropped
+    // SAFETY: the handoff's buffers are used by nobody else while a script begins and ends, and no guard has to be dropped
     // if Lua raises an error. At most nine places of the stack are in use.
     unsafe {
-        let desk = desk_of(state);
-        let call = desk.call.get();
+        let handoff = handoff_of(state);
+        let call = handoff.call.get();
         pause::begin(state);
         ffi::lua_pushvalue(state, upvalue(if call == Call::Script { SCRIPTS } else { FUNCTIONS }));
         ffi::lua_replace(state, ffi::LUA_GLOBALSINDEX);
@@ -76,7 +76,7 @@ unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
         ffi::lua_getfenv(state, 1);
         ffi::lua_pushvalue(state, upvalue(HANDLER));
         ffi::lua_pushvalue(state, 1);
-        let inputs = &*desk.inputs.as_ptr();
+        let inputs = &*handoff.inputs.as_ptr();
         if call == Call::Script {
             ffi::lua_pushvalue(state, upvalue(KEYS));
             push_strings(state, inputs.keys());
@@ -100,9 +100,9 @@ unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
         // How deep a result may be depends on the free places. Redis has one value below it.
         ffi::lua_replace(state, 2);
         ffi::lua_settop(state, 2);
-        let protocol: Protocol = desk.protocol.get();
-        let writer = Writer { state, reply: desk.result.as_ptr(), protocol, first_field: FIRST_FIELD };
-        desk.was_counted.set(writer.write());
+        let protocol: Protocol = handoff.protocol.get();
+        let writer = Writer { state, reply: handoff.result.as_ptr(), protocol, first_field: FIRST_FIELD };
+        handoff.was_counted.set(writer.write());
     }
     0
 }

@@ -1,4 +1,4 @@
-//! The executor behind `Ctx`. It has three backends: glommio, which only this file names; a portable one without io_uring
+//! The executor behind `Ctx`. There are three kinds: glommio, which only this file names; a portable one without io_uring
 //! (`executor/portable.rs`); and that of simulated hosts.
 
 mod alarm;
@@ -9,7 +9,7 @@ use crate::control::outlet::{Handle as OutletHandle, Outlet};
 use crate::control::{ExecutorError, Interval, ListenOptions, TaskPanic};
 use crate::data::panic_message;
 use crate::simulated::{self, Here};
-use crate::{Engine, clock, sockets};
+use crate::{Backend, clock, sockets};
 use alarm::Alarm;
 use async_executor::LocalExecutor;
 use futures_lite::io::{AsyncRead, AsyncWrite};
@@ -43,8 +43,8 @@ pub struct Executor {
     thread: Option<std::thread::JoinHandle<Result<(), TaskPanic>>>,
 }
 
-/// Starts an executor on a thread of its own, which runs `main` to its end. A simulated host has no engine, and ignores it.
-pub fn spawn_executor<F, Fut>(name: &str, engine: Engine, main: F) -> Result<Executor, ExecutorError>
+/// Starts an executor on a thread of its own, which runs `main` to its end. A simulated host has no backend, and ignores it.
+pub fn spawn_executor<F, Fut>(name: &str, backend: Backend, main: F) -> Result<Executor, ExecutorError>
 where
     F: FnOnce(Ctx) -> Fut + Send + 'static,
     Fut: Future<Output = ()> + 'static,
@@ -57,7 +57,7 @@ where
     let own_name = name.to_string();
     let (report, reported) = mpsc::channel();
     let run = move || {
-        let executor = match Runner::new(&own_name, engine) {
+        let executor = match Runner::new(&own_name, backend) {
             Ok(executor) => executor,
             Err(error) => {
                 let _ = report.send(Err(error));
@@ -65,8 +65,8 @@ where
             }
         };
         let _ = report.send(Ok(()));
-        let run = |backend| async move {
-            let ctx = Ctx::new(backend);
+        let run = |kind| async move {
+            let ctx = Ctx::new(kind);
             // The box keeps the state of `main` off the stack, where a build without optimisation copies it many times.
             let result = Box::pin(run_main(ctx.clone(), main)).await;
             // The thread of glommio for blocking calls panics if a call ends after the executor. This one is its last.
@@ -76,14 +76,14 @@ where
         match executor {
             Runner::Glommio(executor, alarm) => executor.run(alarm.guard(async {
                 let timers = Rc::new(Timers::default());
-                let backend = Backend::Glommio(Rc::clone(&timers));
+                let kind = Kind::Glommio(Rc::clone(&timers));
                 let drive = async move { timers.drive(glommio::timer::Timer::new).await };
-                let driver = Ctx::new(backend.clone()).spawn(drive);
-                let result = run(backend).await;
+                let driver = Ctx::new(kind.clone()).spawn(drive);
+                let result = run(kind).await;
                 driver.cancel().await;
                 result
             })),
-            Runner::Portable(runtime) => runtime.run(run(Backend::Portable)),
+            Runner::Portable(runtime) => runtime.run(run(Kind::Portable)),
         }
     };
     let thread = std::thread::Builder::new().name(name.to_string()).spawn(run).map_err(failed)?;
@@ -111,7 +111,7 @@ where
     Fut: Future<Output = ()> + 'static,
 {
     let executor = here.new_executor();
-    let ctx = Ctx::new(Backend::Simulated(Simulated { here, executor: Weak::clone(&executor) }));
+    let ctx = Ctx::new(Kind::Simulated(Simulated { here, executor: Weak::clone(&executor) }));
     let started = executor.upgrade().expect("the host has just made it");
     started.spawn(async move { drop(run_main(ctx, main).await) }).detach();
 }
@@ -123,14 +123,14 @@ enum Runner {
 }
 
 impl Runner {
-    fn new(name: &str, engine: Engine) -> io::Result<Runner> {
+    fn new(name: &str, backend: Backend) -> io::Result<Runner> {
         let glommio = || glommio::LocalExecutorBuilder::new(glommio::Placement::Unbound);
-        Ok(match engine {
-            Engine::Uring => {
+        Ok(match backend {
+            Backend::Uring => {
                 let executor = glommio().io_memory(IO_MEMORY).ring_depth(128).make()?;
                 Runner::Glommio(Box::new(executor), Alarm::new()?)
             }
-            Engine::Epoll => Runner::Portable(portable::Runtime::new(name)?),
+            Backend::Epoll => Runner::Portable(portable::Runtime::new(name)?),
         })
     }
 }
@@ -156,10 +156,10 @@ impl Executor {
 /// The services of an executor for its tasks. A context is cheap to clone and stays on its thread.
 #[derive(Clone)]
 pub struct Ctx {
-    /// Tasks that nobody holds a handle of: cancelled when `main` ends, because the backend would forget them.
+    /// Tasks that nobody holds a handle of: cancelled when `main` ends, because the executor would forget them.
     kept: Rc<RefCell<BTreeMap<u64, Option<Task<()>>>>>,
     next_kept: Rc<Cell<u64>>,
-    backend: Backend,
+    kind: Kind,
     around: Option<Rc<dyn Around>>,
 }
 
@@ -172,7 +172,7 @@ pub trait Around {
 }
 
 #[derive(Clone)]
-enum Backend {
+enum Kind {
     Glommio(Rc<Timers>),
     Portable,
     Simulated(Simulated),
@@ -187,14 +187,14 @@ struct Simulated {
 }
 
 impl Ctx {
-    fn new(backend: Backend) -> Ctx {
-        Ctx { kept: Rc::default(), next_kept: Rc::default(), backend, around: None }
+    fn new(kind: Kind) -> Ctx {
+        Ctx { kept: Rc::default(), next_kept: Rc::default(), kind, around: None }
     }
 
     /// Returns a context whose tasks run between the two calls of `around`. Not for glommio, where a new task runs inside the
     /// one that starts it.
     pub fn around(&self, around: Rc<dyn Around>) -> Ctx {
-        assert!(!matches!(self.backend, Backend::Glommio(_)), "the calls would nest");
+        assert!(!matches!(self.kind, Kind::Glommio(_)), "the calls would nest");
         Ctx { around: Some(around), ..self.clone() }
     }
 
@@ -203,14 +203,14 @@ impl Ctx {
         self.spawn_boxed(Box::pin(caught(task)))
     }
 
-    /// With the box, each backend is compiled once for each type of result, and not for each task.
+    /// With the box, each kind of executor is compiled once for each type of result, and not for each task.
     fn spawn_boxed<T: 'static>(&self, task: Pin<Box<dyn Future<Output = Result<T, TaskPanic>>>>) -> Task<T> {
         let task = match self.around.clone() {
             Some(around) => Box::pin(surrounded(task, around)),
             None => task,
         };
-        match &self.backend {
-            Backend::Glommio(_) => {
+        match &self.kind {
+            Kind::Glommio(_) => {
                 let waker = Rc::new(Cell::new(None));
                 let last_wake = LastWake(Rc::clone(&waker));
                 let task = glommio::spawn_local(async move {
@@ -219,8 +219,8 @@ impl Ctx {
                 });
                 Task(Handle::Glommio(last_wake, task))
             }
-            Backend::Portable => Task(Handle::Portable(portable::Task::spawn(task))),
-            Backend::Simulated(simulated) => {
+            Kind::Portable => Task(Handle::Portable(portable::Task::spawn(task))),
+            Kind::Simulated(simulated) => {
                 let executor = simulated.executor.upgrade().expect("a task of it runs");
                 Task(Handle::Simulated(executor.spawn(task)))
             }
@@ -273,17 +273,17 @@ impl Ctx {
 
     /// Does the same as [`Ctx::sleep_until`] with one wake-up. The timers of tokio take two for a tenth of a second.
     pub(super) async fn sleep_exactly_until(&self, mono_us: u64) {
-        if !matches!(self.backend, Backend::Portable) || portable::sleep_until(mono_us).await.is_err() {
+        if !matches!(self.kind, Kind::Portable) || portable::sleep_until(mono_us).await.is_err() {
             self.sleep_until(mono_us).await;
         }
     }
 
     /// Waits for a while.
     pub async fn sleep(&self, duration: Duration) {
-        match &self.backend {
-            Backend::Glommio(timers) => timers.sleep(duration).await,
-            Backend::Portable => portable::sleep(duration).await,
-            Backend::Simulated(Simulated { here, .. }) => {
+        match &self.kind {
+            Kind::Glommio(timers) => timers.sleep(duration).await,
+            Kind::Portable => portable::sleep(duration).await,
+            Kind::Simulated(Simulated { here, .. }) => {
                 here.sleep_until(here.mono_us() + duration.as_micros() as u64).await
             }
         }
@@ -305,9 +305,9 @@ impl Ctx {
 
     /// Lets the other tasks run.
     pub async fn yield_now(&self) {
-        match self.backend {
-            Backend::Portable => portable::yield_now().await,
-            Backend::Glommio(_) | Backend::Simulated(_) => future::yield_now().await,
+        match self.kind {
+            Kind::Portable => portable::yield_now().await,
+            Kind::Glommio(_) | Kind::Simulated(_) => future::yield_now().await,
         }
     }
 
@@ -320,17 +320,17 @@ impl Ctx {
         Ok(*result.downcast().expect("this is the result of `work`"))
     }
 
-    /// With the boxes, each backend is compiled once, and not for each call.
+    /// With the boxes, each kind of executor is compiled once, and not for each call.
     async fn run_blocking(
         &self,
         work: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send>,
     ) -> Result<Box<dyn Any + Send>, TaskPanic> {
-        // Each backend has its own way with a panic, so none of them gets one.
+        // Each kind of executor has its own way with a panic, so none of them gets one.
         let work = move || std::panic::catch_unwind(AssertUnwindSafe(work));
-        let result = match &self.backend {
-            Backend::Glommio(_) => glommio::executor().spawn_blocking(work).await,
-            Backend::Portable => portable::spawn_blocking(work).await,
-            Backend::Simulated(Simulated { here, .. }) => {
+        let result = match &self.kind {
+            Kind::Glommio(_) => glommio::executor().spawn_blocking(work).await,
+            Kind::Portable => portable::spawn_blocking(work).await,
+            Kind::Simulated(Simulated { here, .. }) => {
                 here.sleep_until(here.a_while_after(0)).await;
                 let (result, ends_us) = here.call(work);
                 here.sleep_until(ends_us).await;
@@ -350,12 +350,12 @@ impl Ctx {
 
     /// Connects, giving up after `timeout`.
     pub async fn connect(&self, addr: SocketAddr, timeout: Duration) -> io::Result<TcpStream> {
-        match &self.backend {
-            Backend::Glommio(_) => {
+        match &self.kind {
+            Kind::Glommio(_) => {
                 TcpStream::glommio(glommio::net::TcpStream::connect_timeout(addr, timeout).await?)
             }
-            Backend::Portable => TcpStream::portable(portable::Stream::connect(addr, timeout).await?),
-            Backend::Simulated(Simulated { here, .. }) => {
+            Kind::Portable => TcpStream::portable(portable::Stream::connect(addr, timeout).await?),
+            Kind::Simulated(Simulated { here, .. }) => {
                 Ok(TcpStream::simulated(here.connect(addr, timeout).await?))
             }
         }
@@ -369,7 +369,7 @@ impl Ctx {
         addr: SocketAddr,
         timeout: Duration,
     ) -> io::Result<TcpStream> {
-        let Backend::Portable = self.backend else { return self.connect(addr, timeout).await };
+        let Kind::Portable = self.kind else { return self.connect(addr, timeout).await };
         let connected =
             self.timeout(timeout, Box::pin(portable::Stream::connect_reusing(source, addr))).await;
         TcpStream::portable(connected.ok_or(io::ErrorKind::TimedOut)??)
@@ -377,12 +377,12 @@ impl Ctx {
 
     /// Goes on with a TCP connection that another part of the process had so far.
     pub fn adopt(&self, socket: impl Into<Socket>) -> io::Result<TcpStream> {
-        match (socket.into(), &self.backend) {
-            (Socket::Real(socket), Backend::Glommio(_)) => TcpStream::glommio(adopt_stream(socket)),
-            (Socket::Real(socket), Backend::Portable) => {
+        match (socket.into(), &self.kind) {
+            (Socket::Real(socket), Kind::Glommio(_)) => TcpStream::glommio(adopt_stream(socket)),
+            (Socket::Real(socket), Kind::Portable) => {
                 TcpStream::portable(portable::Stream::adopt(socket)?)
             }
-            (Socket::Simulated(parked), Backend::Simulated(Simulated { here, .. })) => {
+            (Socket::Simulated(parked), Kind::Simulated(Simulated { here, .. })) => {
                 let end = here.unpark(simulated::Parked(parked)).ok_or(io::ErrorKind::NotConnected)?;
                 Ok(TcpStream::simulated(end))
             }
@@ -392,7 +392,7 @@ impl Ctx {
 
     /// Listens.
     pub fn listen(&self, addr: SocketAddr, options: ListenOptions) -> io::Result<TcpListener> {
-        if let Backend::Simulated(Simulated { here, .. }) = &self.backend {
+        if let Kind::Simulated(Simulated { here, .. }) = &self.kind {
             let listener = here.listen(addr)?;
             return Ok(TcpListener {
                 local: listener.local_addr(),
@@ -402,8 +402,8 @@ impl Ctx {
         let fd = OwnedFd::from(sockets::bind_tcp(addr, |_| Ok(()))?);
         sockets::listen(&fd, options.backlog)?;
         let local = std::net::TcpListener::from(fd.try_clone()?).local_addr()?;
-        let listener = match self.backend {
-            Backend::Portable => Listening::Portable(portable::Listener::adopt(fd)?),
+        let listener = match self.kind {
+            Kind::Portable => Listening::Portable(portable::Listener::adopt(fd)?),
             _ => Listening::Glommio(adopt_listener(fd)),
         };
         Ok(TcpListener { listener, local })

@@ -120,7 +120,7 @@ impl Worker {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Engine;
+    use crate::Backend;
     use crate::control::spawn_executor;
     use futures_lite::future::{pending, poll_once};
     use std::time::Duration;
@@ -136,9 +136,9 @@ mod tests {
             let blocked = cx.spawn_blocking(move || released.recv_timeout(Duration::from_secs(60)));
             assert_eq!(zip(blocked, worker.run(&cx, move || release.send(7))).await, (Ok(Ok(7)), Ok(Ok(()))));
         };
-        let uring = (!ringslot_tests::containers::suites_use_epoll()).then_some(Engine::Uring);
-        for engine in uring.into_iter().chain([Engine::Epoll]) {
-            assert_eq!(spawn_executor("test", engine, main).expect("an executor").join(), Ok(()));
+        let uring = (!ringslot_tests::containers::suites_use_epoll()).then_some(Backend::Uring);
+        for backend in uring.into_iter().chain([Backend::Epoll]) {
+            assert_eq!(spawn_executor("test", backend, main).expect("an executor").join(), Ok(()));
         }
     }
 
@@ -155,6 +155,6 @@ mod tests {
             is_wanted.set(true);
             assert_eq!(poll_once(&mut quiet).await, Some(Ok(2)));
         };
-        assert_eq!(spawn_executor("test", Engine::Epoll, main).expect("an executor").join(), Ok(()));
+        assert_eq!(spawn_executor("test", Backend::Epoll, main).expect("an executor").join(), Ok(()));
     }
 }

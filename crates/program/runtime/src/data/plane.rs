@@ -8,7 +8,7 @@ use crate::data::bell::Bell;
 use crate::data::peers::Peers;
 use crate::data::processor::Cpus;
 use crate::data::{CoreApp, Listener, StartError, epoll, io as uring, target};
-use crate::{Engine, thread as threads};
+use crate::{Backend, thread as threads};
 use std::any::Any;
 use std::io;
 use std::os::fd::RawFd;
@@ -116,7 +116,7 @@ impl LoopConfig {
     }
 }
 
-/// The loop of one core, on one of the engines.
+/// The loop of one core, on one of the backends.
 pub(super) trait EventLoop: Sized {
     /// Sets everything up but the application, on the core's own thread.
     fn prepare(config: &mut LoopConfig, peers: Arc<Peers>) -> Result<Self, StartError>;
@@ -165,7 +165,7 @@ pub struct DataPlane {
 
 impl DataPlane {
     /// Starts all cores, or none.
-    pub fn start<A, F>(engine: Engine, cores: Vec<CoreSpec<F>>) -> Result<DataPlane, StartError>
+    pub fn start<A, F>(backend: Backend, cores: Vec<CoreSpec<F>>) -> Result<DataPlane, StartError>
     where
         A: CoreApp + Send + 'static,
         F: FnOnce() -> A + Send + 'static,
@@ -173,9 +173,9 @@ impl DataPlane {
         let of_cores = cores.iter().filter_map(|core| core.config.cpu).collect();
         let cpus = Cpus { of_cores, allowed: threads::allowed_cpus().unwrap_or_default() };
         let peers = Arc::new(Peers::new(cores.iter().map(|core| core.config.bell()), cpus));
-        let run_core = match engine {
-            Engine::Uring => run_core::<uring::Prepared, A, F>,
-            Engine::Epoll => run_core::<epoll::Prepared, A, F>,
+        let run_core = match backend {
+            Backend::Uring => run_core::<uring::Prepared, A, F>,
+            Backend::Epoll => run_core::<epoll::Prepared, A, F>,
         };
         let (report, reports) = mpsc::channel();
         let (end, ended) = mpsc::channel();

@@ -51,7 +51,7 @@ fn conversation(seed: u64, disturb: impl FnOnce(&World, HostId, HostId)) -> (Vec
     let (server, client) = (world.add_host(), world.add_host());
     let address = SocketAddr::new(server.ip(), 7000);
     world.on(server, || {
-        spawn_executor("echo", crate::Engine::Uring, move |cx| echo(cx, address)).expect("it starts")
+        spawn_executor("echo", crate::Backend::Uring, move |cx| echo(cx, address)).expect("it starts")
     });
     let notes = Notes::default();
     let told = Arc::clone(&notes);
@@ -60,7 +60,7 @@ fn conversation(seed: u64, disturb: impl FnOnce(&World, HostId, HostId)) -> (Vec
         note(&told, end.map_or_else(|error| error.kind().to_string(), |()| "done".into()));
     };
     while world.run_task() {}
-    world.on(client, || spawn_executor("ask", crate::Engine::Uring, main).expect("it starts"));
+    world.on(client, || spawn_executor("ask", crate::Backend::Uring, main).expect("it starts"));
     run_until(&world, START_US + 5_000_000);
     disturb(&world, server, client);
     run_until(&world, START_US + 60_000_000);
@@ -131,7 +131,7 @@ fn a_call_waits_until_the_stall_of_its_disk_is_over() {
     let main = move |cx: Ctx| async move {
         cx.spawn_blocking(move || note(&told, "done")).await.expect("the call does not panic");
     };
-    world.on(host, || spawn_executor("call", crate::Engine::Uring, main).expect("it starts"));
+    world.on(host, || spawn_executor("call", crate::Backend::Uring, main).expect("it starts"));
     run_until(&world, START_US + 5_000_000);
     assert!(notes.lock().expect("nobody panics").is_empty());
     run_until(&world, START_US + 5_100_000);

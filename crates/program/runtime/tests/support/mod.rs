@@ -9,7 +9,7 @@
 //! core may sleep for many events from then on.
 #![allow(dead_code)]
 
-use runtime::Engine;
+use runtime::Backend;
 use runtime::clock::Now;
 use runtime::control::Socket;
 use runtime::data::*;
@@ -17,11 +17,11 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::mpsc;
 use std::time::Duration;
 
-/// Returns the engines of this run: both, unless it is one without io_uring.
-pub fn engines() -> Vec<Engine> {
+/// Returns the backends of this run: both, unless it is one without io_uring.
+pub fn backends() -> Vec<Backend> {
     match ringslot_tests::containers::suites_use_epoll() {
-        true => vec![Engine::Epoll],
-        false => vec![Engine::Uring, Engine::Epoll],
+        true => vec![Backend::Epoll],
+        false => vec![Backend::Uring, Backend::Epoll],
     }
 }
 
@@ -274,7 +274,7 @@ impl CoreApp for Echo {
 
 #[derive(Debug, Clone, Copy)]
 pub struct Options {
-    pub engine: Engine,
+    pub backend: Backend,
     pub sizes: RingSizes,
     pub quiet_sends: bool,
     pub registered_files: bool,
@@ -283,10 +283,10 @@ pub struct Options {
 }
 
 impl Options {
-    /// The default settings of an engine.
-    pub fn of(engine: Engine) -> Options {
+    /// The default settings of a backend.
+    pub fn of(backend: Backend) -> Options {
         Options {
-            engine,
+            backend,
             sizes: RingSizes::default(),
             quiet_sends: true,
             registered_files: true,
@@ -308,7 +308,7 @@ pub fn all_ways() -> Vec<Options> {
     };
     let mut ways = Vec::new();
     for sizes in [RingSizes::default(), tiny] {
-        ways.extend([true, false].map(|vectored| Options { sizes, vectored, ..Options::of(Engine::Epoll) }));
+        ways.extend([true, false].map(|vectored| Options { sizes, vectored, ..Options::of(Backend::Epoll) }));
         // As Linux 6.13, 6.12 and 6.1 have it.
         for (registered_files, incremental_buffers) in [(true, true), (false, true), (false, false)] {
             for quiet_sends in [true, false] {
@@ -319,13 +319,13 @@ pub fn all_ways() -> Vec<Options> {
                         quiet_sends,
                         registered_files,
                         vectored,
-                        ..Options::of(Engine::Uring)
+                        ..Options::of(Backend::Uring)
                     });
                 }
             }
         }
     }
-    ways.retain(|way| engines().contains(&way.engine));
+    ways.retain(|way| backends().contains(&way.backend));
     ways
 }
 
@@ -369,7 +369,7 @@ impl Server {
             coalesces: false,
             first: None,
         };
-        let plane = DataPlane::start(options.engine, vec![CoreSpec { config, app }]).unwrap();
+        let plane = DataPlane::start(options.backend, vec![CoreSpec { config, app }]).unwrap();
         Server { addr, events, given, plane: Some(plane), stop }
     }
 

@@ -66,7 +66,7 @@ pub fn start(access: Access, facts: Arc<NodeFacts>) -> Result<(), Box<dyn Error>
         return Err(failed("admin-bind has no address of this machine.".into()).into());
     }
     let (tell, told) = mpsc::channel();
-    spawn_executor("http", runtime::Engine::Epoll, move |cx| async move {
+    spawn_executor("http", runtime::Backend::Epoll, move |cx| async move {
         let node = Node::start(cx.clone(), access, facts);
         let connections = RefCell::new(Roster::new(MOST_CONNECTIONS));
         let port = Rc::new(Port { routes: Routes::new(&node), node, has_tls, connections });

@@ -110,7 +110,7 @@ pub fn start(parts: Parts) -> Result<Executor, ExecutorError> {
     // The first verdict has to be in force before a core has clients.
     let lockdown = lockdown::Guard::load(&parts.config, &parts.facts, parts.membership);
     // Writes wake this executor, and with epoll a wake-up costs a fraction of what it costs with io_uring.
-    spawn_executor("admin", runtime::Engine::Epoll, move |cx| run(cx, parts, lockdown))
+    spawn_executor("admin", runtime::Backend::Epoll, move |cx| run(cx, parts, lockdown))
 }
 
 /// The executor's state.

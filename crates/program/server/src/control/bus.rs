@@ -116,7 +116,7 @@ pub struct Parts {
     /// The addresses on which the bus listens.
     pub listen: Vec<SocketAddr>,
     /// What the executor waits with.
-    pub engine: runtime::Engine,
+    pub backend: runtime::Backend,
 }
 
 /// The running executor.
@@ -154,7 +154,7 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
     let (first_routing, first_membership) = (cluster.routing_map(), membership_of(&cluster));
     // Its sets of slots are large, and a build without optimisation copies a task's state many times on the stack.
     let cluster = Box::new(cluster);
-    let executor = spawn_executor("bus", parts.engine, move |cx| run(cx, parts, (cluster, later), file))?;
+    let executor = spawn_executor("bus", parts.backend, move |cx| run(cx, parts, (cluster, later), file))?;
     Ok(Bus { first_routing, first_membership, _executor: executor, _lock: lock })
 }
 

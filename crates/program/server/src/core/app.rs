@@ -27,7 +27,7 @@ use super::coalesce::{COALESCE_US, Coalesce};
 use super::encrypted::{End, Handshakes, Link, Links};
 use super::lines::Lines;
 use super::load::Load;
-use super::memory_ledger::MemoryAccount;
+use super::memory_sums::MemoryAccount;
 use super::memory_watch::MemoryWatch;
 use super::page_release::PageRelease;
 use super::snapshot_pace::SnapshotPace;
@@ -216,11 +216,11 @@ impl App {
 
     /// Tells the other cores how much memory this one uses, and learns the same of them. Returns how much all of them use.
     fn exchange_memory(&mut self) -> i64 {
-        let (core, account, ledger) = (&mut *self.core, &mut self.state.account, self.lines.memory());
+        let (core, account, sums) = (&mut *self.core, &mut self.state.account, self.lines.memory());
         let (used, clients) = (core.counted_memory(), core.has_client_limit().then(|| core.client_memory()));
-        let elsewhere = account.exchange(ledger, core.id(), used, core.merit_of_victims());
+        let elsewhere = account.exchange(sums, core.id(), used, core.merit_of_victims());
         core.set_elsewhere(elsewhere);
-        core.set_clients_elsewhere(account.exchange_clients(ledger, core.id(), clients));
+        core.set_clients_elsewhere(account.exchange_clients(sums, core.id(), clients));
         used + elsewhere.used + core.facts().node.budget.balance().counted()
     }
 

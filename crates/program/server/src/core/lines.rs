@@ -1,7 +1,7 @@
 //! Counters and flags that each core shows to all other threads without a message. Each core has a line of its own, and
 //! no other core writes there (rule R11).
 
-use super::memory_ledger::MemoryLedger;
+use super::memory_sums::MemorySums;
 use node::BusLoad;
 use replication::sync::Confirmed;
 use replication::{Allowance, Commit};
@@ -82,7 +82,7 @@ struct Sums {
 /// The lines of all cores, and what the hub shows them.
 pub struct Lines {
     lines: Box<[Line]>,
-    memory: MemoryLedger,
+    memory: MemorySums,
     sums: Sums,
     is_log_behind: AtomicBool,
     allowance: AllowanceLine,
@@ -110,7 +110,7 @@ impl Lines {
     pub fn new(cores: usize, unix_path: String) -> Lines {
         Lines {
             lines: (0..cores).map(|_| Line { unfinished: i64::MAX.into(), ..Line::default() }).collect(),
-            memory: MemoryLedger::default(),
+            memory: MemorySums::default(),
             sums: Sums::default(),
             is_log_behind: false.into(),
             allowance: AllowanceLine::default(),
@@ -346,7 +346,7 @@ impl Lines {
     }
 
     /// Returns what the cores tell each other of their memory.
-    pub fn memory(&self) -> &MemoryLedger {
+    pub fn memory(&self) -> &MemorySums {
         &self.memory
     }
 

@@ -6,7 +6,7 @@ mod coalesce;
 pub(crate) mod encrypted;
 pub(crate) mod lines;
 mod load;
-mod memory_ledger;
+mod memory_sums;
 pub(crate) mod memory_watch;
 mod owner;
 mod page_release;

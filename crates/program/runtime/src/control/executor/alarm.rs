@@ -75,7 +75,7 @@ mod tests {
             let queue = glommio::executor().create_task_queue(Shares::default(), latency, "test");
             glommio::spawn_local_into(task(cx), queue).expect("the queue is there").await;
         };
-        let executor = spawn_executor("test", crate::Engine::Uring, main).expect("an executor");
+        let executor = spawn_executor("test", crate::Backend::Uring, main).expect("an executor");
         for _ in 0..50 {
             let thread = signs.recv_timeout(Duration::from_secs(30)).expect("it does not sleep for ever");
             std::thread::sleep(PREEMPTION);

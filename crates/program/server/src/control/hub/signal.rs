@@ -63,6 +63,9 @@ mod tests {
             }
             assert_eq!(signal.waiting.borrow().len(), 1);
         };
-        assert_eq!(spawn_executor("test", runtime::Engine::Epoll, main).expect("an executor").join(), Ok(()));
+        assert_eq!(
+            spawn_executor("test", runtime::Backend::Epoll, main).expect("an executor").join(),
+            Ok(())
+        );
     }
 }

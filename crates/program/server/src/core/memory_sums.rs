@@ -71,19 +71,19 @@ impl Part {
 
 /// The figures that all cores share.
 #[derive(Default)]
-pub struct MemoryLedger {
+pub struct MemorySums {
     keys: Totals,
     clients: Totals,
 }
 
-impl MemoryLedger {
+impl MemorySums {
     /// Returns how many bytes of all cores count for `maxmemory`.
     pub fn used(&self) -> u64 {
         self.keys.bytes.load(Ordering::Relaxed).max(0) as u64
     }
 }
 
-/// One core's side of the [`MemoryLedger`].
+/// One core's side of the [`MemorySums`].
 #[derive(Default)]
 pub struct MemoryAccount {
     keys: Part,
@@ -99,15 +99,15 @@ impl MemoryAccount {
     }
 
     /// Returns whether the bytes of a core or those of the others have changed much since its last exchange.
-    pub fn is_outdated(&self, ledger: &MemoryLedger, used: i64) -> bool {
-        let elsewhere = ledger.keys.bytes.load(Ordering::Relaxed) - self.keys.bytes;
+    pub fn is_outdated(&self, sums: &MemorySums, used: i64) -> bool {
+        let elsewhere = sums.keys.bytes.load(Ordering::Relaxed) - self.keys.bytes;
         used.abs_diff(self.keys.bytes).max(elsewhere.abs_diff(self.elsewhere)) >= COARSE_STEP
     }
 
     /// Tells how many bytes of a core count for `maxmemory`, and the merit of its victims. Returns the same of all other cores.
-    pub fn exchange(&mut self, ledger: &MemoryLedger, core: u8, used: i64, merit: Option<u64>) -> Elsewhere {
-        self.keys.write(&ledger.keys, core, used, merit);
-        let (used, best) = (self.keys.read(&ledger.keys, core), self.keys.best);
+    pub fn exchange(&mut self, sums: &MemorySums, core: u8, used: i64, merit: Option<u64>) -> Elsewhere {
+        self.keys.write(&sums.keys, core, used, merit);
+        let (used, best) = (self.keys.read(&sums.keys, core), self.keys.best);
         self.elsewhere = used;
         Elsewhere { used, has_victims: best.is_some(), merit: best.map_or(0, |(merit, _)| merit) }
     }
@@ -116,16 +116,16 @@ impl MemoryAccount {
     /// takes its figures back, so that a later limit does not begin with old ones.
     pub fn exchange_clients(
         &mut self,
-        ledger: &MemoryLedger,
+        sums: &MemorySums,
         core: u8,
         here: Option<ClientMemory>,
     ) -> ClientMemory {
         let ClientMemory { total, greediest } = here.unwrap_or_default();
-        self.clients.write(&ledger.clients, core, total, (greediest > 0).then_some(greediest as u64));
+        self.clients.write(&sums.clients, core, total, (greediest > 0).then_some(greediest as u64));
         if here.is_none() {
             return ClientMemory::default();
         }
-        let total = self.clients.read(&ledger.clients, core);
+        let total = self.clients.read(&sums.clients, core);
         // Of equal clients, those of the lower core go first. Otherwise each core would close enough for the whole node.
         let greediest = self.clients.best.map_or(0, |(bytes, is_lower)| bytes as i64 + i64::from(is_lower));
         ClientMemory { total, greediest }
@@ -138,40 +138,37 @@ mod tests {
 
     #[test]
     fn a_core_sees_the_sum_and_the_best_victims_of_the_others() {
-        let (ledger, [mut a, mut b, mut c]): (MemoryLedger, [MemoryAccount; 3]) = Default::default();
-        b.exchange(&ledger, 1, -10_000, Some(5));
-        c.exchange(&ledger, 63, 30_000, Some(7));
-        let mut seen = || a.exchange(&ledger, 0, 50_000, Some(9));
+        let (sums, [mut a, mut b, mut c]): (MemorySums, [MemoryAccount; 3]) = Default::default();
+        b.exchange(&sums, 1, -10_000, Some(5));
+        c.exchange(&sums, 63, 30_000, Some(7));
+        let mut seen = || a.exchange(&sums, 0, 50_000, Some(9));
         assert_eq!(seen(), Elsewhere { used: 20_000, has_victims: true, merit: 7 });
-        c.exchange(&ledger, 63, 30_001, None);
+        c.exchange(&sums, 63, 30_001, None);
         assert_eq!(seen(), Elsewhere { used: 20_000, has_victims: true, merit: 5 });
-        b.exchange(&ledger, 1, 0, None);
-        assert_eq!(
-            (seen(), ledger.used()),
-            (Elsewhere { used: 30_000, has_victims: false, merit: 0 }, 80_000)
-        );
+        b.exchange(&sums, 1, 0, None);
+        assert_eq!((seen(), sums.used()), (Elsewhere { used: 30_000, has_victims: false, merit: 0 }, 80_000));
     }
 
     #[test]
     fn a_large_change_here_or_elsewhere_calls_for_an_exchange() {
-        let (ledger, [mut a, mut b]): (MemoryLedger, [MemoryAccount; 2]) = Default::default();
-        assert!(!a.is_outdated(&ledger, 10_000) && a.is_outdated(&ledger, 1 << 20));
+        let (sums, [mut a, mut b]): (MemorySums, [MemoryAccount; 2]) = Default::default();
+        assert!(!a.is_outdated(&sums, 10_000) && a.is_outdated(&sums, 1 << 20));
         for used in [1 << 20, 0] {
-            a.exchange(&ledger, 0, used, None);
-            assert!(!a.is_outdated(&ledger, used) && b.is_outdated(&ledger, 0));
-            b.exchange(&ledger, 1, 0, None);
-            assert!(!b.is_outdated(&ledger, 0));
+            a.exchange(&sums, 0, used, None);
+            assert!(!a.is_outdated(&sums, used) && b.is_outdated(&sums, 0));
+            b.exchange(&sums, 1, 0, None);
+            assert!(!b.is_outdated(&sums, 0));
         }
     }
 
     #[test]
     fn of_equal_clients_that_of_the_lower_core_is_the_greedier() {
-        let (ledger, [mut a, mut b]): (MemoryLedger, [MemoryAccount; 2]) = Default::default();
+        let (sums, [mut a, mut b]): (MemorySums, [MemoryAccount; 2]) = Default::default();
         let here = ClientMemory { total: 9_000, greediest: 5_000 };
-        a.exchange_clients(&ledger, 0, Some(here));
-        assert_eq!(b.exchange_clients(&ledger, 1, Some(here)).greediest, 5_001);
-        assert_eq!(a.exchange_clients(&ledger, 0, Some(here)), here);
-        b.exchange_clients(&ledger, 1, None);
-        assert_eq!(a.exchange_clients(&ledger, 0, Some(here)), ClientMemory::default());
+        a.exchange_clients(&sums, 0, Some(here));
+        assert_eq!(b.exchange_clients(&sums, 1, Some(here)).greediest, 5_001);
+        assert_eq!(a.exchange_clients(&sums, 0, Some(here)), here);
+        b.exchange_clients(&sums, 1, None);
+        assert_eq!(a.exchange_clients(&sums, 0, Some(here)), ClientMemory::default());
     }
 }

@@ -1,4 +1,4 @@
-//! The desk between a script and its host: what one puts there, the other takes when the fiber switches.
+//! The handoff between a script and its host: what one puts there, the other takes when the fiber switches.
 //!
 //! ```text
 //!     script (in the fiber)                          host (outside)
@@ -72,7 +72,7 @@ pub enum Call {
 
 /// The shared state of scripts and host.
 #[derive(Default)]
-pub struct Desk {
+pub struct Handoff {
     switch: Rc<Switch>,
     asked: Cell<Option<Asked>>,
     given: Cell<Option<Given>>,
@@ -96,10 +96,10 @@ pub struct Desk {
     pub random: Random,
 }
 
-impl Desk {
-    /// Returns the desk of a fiber.
-    pub fn new(switch: Rc<Switch>) -> Desk {
-        Desk { switch, ..Desk::default() }
+impl Handoff {
+    /// Returns the handoff of a fiber.
+    pub fn new(switch: Rc<Switch>) -> Handoff {
+        Handoff { switch, ..Handoff::default() }
     }
 
     /// Returns whether the caller is a script that can ask.
