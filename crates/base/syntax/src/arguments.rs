@@ -81,7 +81,7 @@ fn hex(digit: u8) -> u8 {
     (digit as char).to_digit(16).unwrap_or(0) as u8
 }
 
-/// Returns the argument in double quotes, with escapes for everything that is not ordinary ASCII.
+/// Returns the argument in double quotes, with escapes for everything that is not printable ASCII.
 pub fn quote(arg: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(arg.len() + 2);
     text.push(b'"');

@@ -1,7 +1,7 @@
 //! Reading a hash, whose fields may have expiry times.
 //!
 //! ```text
-//!     simple            n  { field value }*                         or a blob of the same
+//!     simple           n  { field value }*                         or a blob of the same
 //!     expiring         earliest 8  n  { t field value }*           expires at earliest + t - 1, or never if t is 0
 //!     expiring, blob   earliest 8  listpack of field, value, time  never expires if the time is 0
 //!     drafts           the same without the earliest; t is the time

@@ -1,4 +1,4 @@
-//! The files of the page. They are simple HTML, CSS and JavaScript modules in the folder `page`, and are served as they are.
+//! The files of the page. They are static HTML, CSS and JavaScript modules in the folder `page`, and are served as they are.
 
 /// A file of the page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

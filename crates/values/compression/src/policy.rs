@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     written --> young --a round--> uncompressed --a round--> compressed, or incompressible
-//!                   '--- read often ---+--> hot <--- read often, and the node has room ---'
+//!                   '--- read often ------+--> hot <--- read often, and the node has room ------'
 //! ```
 //!
 //! 1. The hottest values stay uncompressed, within an *allowance*: a tenth of the values' uncompressed size. A busy core with ample room

@@ -8,7 +8,7 @@
 //!
 //! 1. A value is stored as a row of fields, which are those of a module's value in RDB. Equal values have equal fields.
 //! 2. The fields that are loaded may be anything. [`Kind::load`] checks every number, and reserves no memory that they do not have.
-//! 3. A small value may be simple bytes, which lie in the record of its key. Up to four kinds can have such a [`Compact`] form.
+//! 3. A small value may be just bytes, which lie in the record of its key. Up to four kinds can have such a [`Compact`] form.
 //! 4. A value is a function of the commands that it got, so that replicas have equal ones. Reading it changes nothing.
 //!
 //! Not here: the list of the kinds, which `rdb` has.

@@ -1,4 +1,4 @@
-//! The arrays of sketches: simple bytes in the layout of RDB, so that storing a sketch copies nothing.
+//! The arrays of sketches: raw bytes in the layout of RDB, so that storing a sketch copies nothing.
 
 use crate::{Refused, Room};
 

@@ -3,8 +3,8 @@
 //! ```text
 //!     a write --> the record gets a tag --> where memory is tight: compressed after the command      (this file)
 //!     a use   --> the tag gets warmer
-//!     a round --> each tag cools, and its value is compressed, made uncompressed, or left                   (walk.rs, recode.rs)
-//!     a read  --> the uncompressed bytes, beside the record                                                 (decompressed.rs)
+//!     a round --> each tag cools, and its value is compressed, made uncompressed, or left            (walk.rs, recode.rs)
+//!     a read  --> the uncompressed bytes, beside the record                                          (decompressed.rs)
 //! ```
 //!
 //! 1. Compression changes no value: no watcher, index, log or snapshot hears of it.

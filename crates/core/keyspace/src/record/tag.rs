@@ -1,7 +1,7 @@
 //! The tag of a record whose value compression looks after, and the header of a compressed value.
 //!
 //! ```text
-//!     value        | tag 2 | uncompressed bytes |            a boxed value has only the tag here
+//!     value        | tag 2 | uncompressed bytes |     a boxed value has only the tag here
 //!                  | tag 2 | length | [elements] | [next expiry 8] | frame |
 //!     tag          type 3 bits | state 3 bits | thorough | used       heat 4 bits | dictionary 4 bits
 //! ```

@@ -10,7 +10,7 @@ pub struct Shell {
     /// Returns how many bytes of memory the process takes.
     pub resident_bytes: fn() -> u64,
     /// Tells whether a block of the allocator lies in a page of which much is free.
-    pub is_sparse: datatypes::gather::IsSparse,
+    pub is_sparse: datatypes::repack::IsSparse,
     /// Returns random bits that are good for a password, if the system has some.
     pub secret_bits: fn() -> Option<u64>,
     /// Writes a warning to the server's log.

@@ -170,7 +170,7 @@ fn inspect(path: &Path) -> io::Result<LeftOut> {
 }
 
 impl Examined {
-    /// Returns whether the file is an ordinary RDB file, or begins with a damaged one.
+    /// Returns whether the file is an RDB file alone, or begins with a damaged one.
     pub fn is_rdb(&self) -> bool {
         match (&self.contents, &self.report.survey) {
             (Some(contents), Some(survey)) => !contents.is_whole() || survey.rdb == survey.length,

@@ -379,9 +379,7 @@ impl Ctx {
     pub fn adopt(&self, socket: impl Into<Socket>) -> io::Result<TcpStream> {
         match (socket.into(), &self.kind) {
             (Socket::Real(socket), Kind::Glommio(_)) => TcpStream::glommio(adopt_stream(socket)),
-            (Socket::Real(socket), Kind::Portable) => {
-                TcpStream::portable(portable::Stream::adopt(socket)?)
-            }
+            (Socket::Real(socket), Kind::Portable) => TcpStream::portable(portable::Stream::adopt(socket)?),
             (Socket::Simulated(parked), Kind::Simulated(Simulated { here, .. })) => {
                 let end = here.unpark(simulated::Parked(parked)).ok_or(io::ErrorKind::NotConnected)?;
                 Ok(TcpStream::simulated(end))

@@ -13,7 +13,7 @@
 //!     migrate      sends keys to the targets of MIGRATE, on the thread of `admin`
 //!     relay_link   makes the links of the cores to the primary, on the thread of `admin`
 //!     dial         connects to the client port of another node, for any of these and for the console
-//!     stream       is a connection of any of these: cleartext, or encrypted
+//!     stream       is a connection of any of these: encrypted or not
 //! ```
 //!
 //! `bus`, `admin` and `hub` have one mailbox each for messages from the cores and from each other (`messages.rs`).

@@ -1,4 +1,4 @@
-//! A connection of the control plane: cleartext TCP, or layers of encryption over it.
+//! A connection of the control plane: bare TCP, or layers of encryption over it.
 //!
 //! ```text
 //!     Stream = TCP | a session over a Stream          TCP, TLS over TCP, Noise over TCP, Noise over TLS over TCP

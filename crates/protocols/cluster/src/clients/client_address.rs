@@ -25,7 +25,7 @@ impl Family {
     }
 }
 
-/// How a client has come. It is told the addresses and ports at which it can come to other nodes in the same way.
+/// How a client is connected. Redirections and CLUSTER SLOTS give it the addresses and ports of the same kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClientKind {
     /// The kind of its address.

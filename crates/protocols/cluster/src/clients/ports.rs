@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!                        `port` on the bus   `other_port` on the bus
-//!     tls-cluster no     unencrypted               TLS
+//!     tls-cluster no     unencrypted         TLS
 //!     tls-cluster yes    TLS                 unencrypted
 //! ```
 //!
@@ -14,7 +14,7 @@ use crate::machine::Cluster;
 use crate::membership::nodes::Node;
 
 impl Settings {
-    /// Turns the plain port and the TLS port into `port` and `other_port` of a message.
+    /// Turns the unencrypted port and the TLS port into `port` and `other_port` of a message.
     pub(crate) fn ports_for_bus(&self, unencrypted: u16, tls: u16) -> (u16, u16) {
         match self.tls_cluster {
             true => (tls, unencrypted),
@@ -22,12 +22,12 @@ impl Settings {
         }
     }
 
-    /// Turns `port` and `other_port` of a message into the plain port and the TLS port.
+    /// Turns `port` and `other_port` of a message into the unencrypted port and the TLS port.
     pub(crate) fn ports_from_bus(&self, port: u16, other_port: u16) -> (u16, u16) {
         self.ports_for_bus(port, other_port)
     }
 
-    /// Returns the port at which a replica connects to this node.
+    /// Returns the port at which a replica connects to `node`.
     pub(crate) fn replication_port(&self, node: &Node) -> u16 {
         match self.tls_replication {
             true => node.tls_port,
@@ -35,13 +35,13 @@ impl Settings {
         }
     }
 
-    /// Returns whether `AskFailover` and `AskNodes` go by TLS. They carry the password of replication, so each of the two
-    /// directives turns that on.
+    /// Returns whether this node uses TLS for the commands that it sends to the client ports of other nodes (`AskFailover` and
+    /// `AskNodes`). They log in with `masterauth`, so either `tls-cluster` or `tls-replication` turns TLS on.
     pub fn asks_by_tls(&self) -> bool {
         self.tls_cluster || self.tls_replication
     }
 
-    /// Returns the port at which this node gets `AskFailover` and `AskNodes`.
+    /// Returns the port of `node` to which these commands are sent.
     pub(crate) fn asking_port(&self, node: &Node) -> u16 {
         match self.asks_by_tls() {
             true => node.tls_port,

@@ -132,7 +132,7 @@ pub struct Header {
     pub role: ClaimedRole,
     /// The address that the sender wants to be known by. If it is empty, use that of its socket.
     pub ip: Vec<u8>,
-    /// The sender's client port: that for TLS if the bus runs over TLS, and otherwise the cleartext one.
+    /// The sender's client port: that for TLS if the bus runs over TLS, and otherwise the unencrypted one.
     pub port: u16,
     /// The sender's other client port, or 0.
     pub other_port: u16,

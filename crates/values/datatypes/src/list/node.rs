@@ -33,7 +33,7 @@ pub(super) struct Node {
     bytes: Vec<u8>,
     count: u32,
     room: u16,
-    /// Whether the node is a single element. Redis calls that unpacked, too.
+    /// Whether the node is a single element. Redis calls that a plain node.
     unpacked: bool,
     storage: Storage,
 }
@@ -120,14 +120,14 @@ impl Node {
         }
     }
 
-    /// Returns the listpack of a node that is not unpacked.
+    /// Returns the listpack of a packed node.
     #[inline]
     pub fn listpack(&self) -> Listpack<'_> {
         debug_assert!(!self.unpacked && self.storage != Storage::Compressed);
         Listpack::new(&self.bytes[usize::from(self.room)..])
     }
 
-    /// Turns a node that is not unpacked into the bytes of its listpack.
+    /// Turns a packed node into the bytes of its listpack.
     pub fn into_listpack(mut self) -> Vec<u8> {
         assert!(!self.unpacked, "no listpack");
         self.open();

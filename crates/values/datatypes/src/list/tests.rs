@@ -130,7 +130,7 @@ fn elements_go_to_the_nodes_that_redis_puts_them_in() {
     assert_eq!(nodes_of(&list), [4, 2, 3, 3, 4]);
 }
 
-/// Redis 7.0 does the same with its debug option for the threshold of unpacked nodes.
+/// Redis 7.0 does the same with its debug option for the threshold of such nodes.
 #[test]
 fn huge_elements_are_nodes_of_their_own() {
     let limits = Limits { listpack_size: 4, unpacked_from: 60 };

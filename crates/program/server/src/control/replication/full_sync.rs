@@ -114,7 +114,7 @@ impl Replication {
 
     /// Writes a snapshot to a file, and sends the file to the replicas.
     async fn spool(self: Rc<Self>, id: u64, items: Receiver<Item>) {
-        // The snapshot engine takes the plan first.
+        // The task of snapshots takes the plan first.
         self.env.cx.yield_now().await;
         match async { write_items(&self.env.cx, unnamed_file(&self.env).await?, items).await }.await {
             Ok(Some(file)) => {

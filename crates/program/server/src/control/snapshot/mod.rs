@@ -108,7 +108,7 @@ pub struct Snapshot {
     has_begun: bool,
 }
 
-/// The engine that makes snapshots.
+/// The part of the hub that makes snapshots.
 pub struct Snapshots {
     env: Rc<Env>,
     cores: Rc<Cores>,

@@ -86,7 +86,7 @@ impl Storage {
 
     /// Writes a snapshot to the disk, and gives it its name when it is complete.
     pub(super) async fn save(self: Rc<Self>, id: u64, items: Receiver<Item>) {
-        // The snapshot engine takes the plan first.
+        // The task of snapshots takes the plan first.
         self.env.cx.yield_now().await;
         let temporary = in_directory(&self.env.config(), &temporary::snapshot(id));
         let path = dump_path(&self.env.config());

@@ -1,5 +1,5 @@
-//! What a core does for connections with TLS: it tells the node of clients whose handshake is done, and gives it their cleartext
-//! text. The functions are never inlined, so that they stay out of the way of other connections.
+//! What a core does for connections with TLS: it tells the node of clients whose handshake is done, and gives it their
+//! cleartext. The functions are never inlined, so that they stay out of the way of other connections.
 
 use super::{App, node_conn};
 use crate::core::encrypted::{Done, End, Link};

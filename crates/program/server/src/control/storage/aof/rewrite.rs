@@ -78,7 +78,7 @@ impl Storage {
 
     /// Writes the snapshot with which the last increment began, and gives it to the writer of the AOF.
     pub(in super::super) async fn save_base(self: Rc<Self>, id: u64, items: Receiver<Item>) {
-        // The snapshot engine takes the plan first.
+        // The task of snapshots takes the plan first.
         self.env.cx.yield_now().await;
         let (cx, config) = (&self.env.cx, self.env.config());
         let temporary = cx.spawn_blocking(move || temporary_base(&config, id)).await.unwrap_or_default();
