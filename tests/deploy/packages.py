@@ -51,7 +51,7 @@ def assert_notices_are_whole(notices: str) -> None:
 
 def assert_documents_are_whole(folder: Path, program: Path) -> None:
     assert_links_lead_somewhere(folder)
-    manual = "".join(page.read_text() for page in folder.rglob("manual/*.md"))
+    manual = "".join(page.read_text() for part in ["manual", "reference"] for page in folder.rglob(f"{part}/*.md"))
     named = set(re.findall(r"(?<!tests/)\bdeploy/[\w./-]*\w", manual)) - {"deploy/Dockerfile", "deploy/pgo.sh"}
     assert "deploy/haproxy.cfg" in named
     for file in named:

@@ -77,7 +77,7 @@ pub struct Replies {
     pub begins_relay: bool,
 }
 
-/// The answer to an [`Inquiry`].
+/// The answer to an [`crate::Inquiry`].
 #[derive(Debug)]
 pub enum Answer {
     /// The replies, one after the other.

@@ -55,7 +55,7 @@ pub struct Flow {
     pub(crate) ticket: Option<Ticket>,
     /// When its commands were last deferred, unix milliseconds.
     pub deferred_ms: u64,
-    /// Whether it is in [`FlowControl::watched`].
+    /// Whether it is in `FlowControl::watched`.
     pub(crate) is_watched: bool,
     /// The bytes of the commands that have left the connection. They count as its input until they are answered.
     pub departed: usize,

@@ -3,7 +3,7 @@
 /// A connection's part of the state.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Placement {
-    /// The last [`Relocation::version`] for which the connection was on the right core, or 0.
+    /// The last `Relocation::version` for which the connection was on the right core, or 0.
     pub(crate) version: u32,
     /// The core to which the connection moves when its replies are out.
     pub(crate) moves_to: Option<u8>,

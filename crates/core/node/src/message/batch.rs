@@ -134,7 +134,7 @@ pub struct BatchFlow {
     pub holding: Holding,
     /// How long the replies were when they were counted last.
     pub counted: usize,
-    /// Set if the batch goes home before its next command: what that [needs](Deferred::needs).
+    /// Set if the batch goes home before its next command: the bytes that have to be reserved for the reply to that command.
     pub defers: Option<usize>,
 }
 

@@ -316,7 +316,7 @@ impl Relocation {
         self.arrivals.insert(conn, from);
     }
 
-    /// Takes [`MoveMessage::Arrived`].
+    /// Takes `MoveMessage::Arrived`.
     pub(crate) fn handle_arrived(&mut self, conn: ConnId) {
         self.moves.remove(&conn);
     }

@@ -155,7 +155,7 @@ impl Answer {
                     .for_each(|(name, value)| add_name(if wants_names { name } else { value }));
                 return Ok(SERIES_COST * (1 + found.labels.len()));
             }
-            Wanted::Rows { excludes_empty: true, .. } if found.rows.len() == 0 => None,
+            Wanted::Rows { excludes_empty: true, .. } if found.rows.is_empty() => None,
             Wanted::Groups { .. } => found.labels.first().map(|(_, value)| value.to_vec()),
             Wanted::Last | Wanted::Rows { .. } => {
                 self.least_written += found.rows.least_written();
@@ -190,7 +190,7 @@ impl Answer {
                 reply.array(rows.len());
             } else {
                 begin_series(&name, &labels, 2, &selection.shown, reply);
-                if rows.len() == 0 {
+                if rows.is_empty() {
                     reply.array(0);
                 }
             }

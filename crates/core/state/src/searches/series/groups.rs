@@ -108,7 +108,7 @@ impl Groups {
     }
 
     pub fn add(&mut self, name: &[u8], run: Rows) {
-        if run.len() > 0 {
+        if !run.is_empty() {
             self.bytes += memory_of(name, &run);
             if self.waiting.is_empty() {
                 self.waiting.push(Runs::new());
