@@ -226,7 +226,8 @@ impl Client {
                 {
                     self.send(b"\r\n")?
                 }
-                _ => return self.set_patience(patience),
+                Err(error) => return Err(self.lost(&error)),
+                Ok(_) => return self.set_patience(patience),
             }
         }
         self.set_patience(patience)?;

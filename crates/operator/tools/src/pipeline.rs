@@ -26,6 +26,11 @@ pub trait Nodes {
 
     /// Notes that a connection cannot be used any more.
     fn handle_loss(&mut self, node: usize, why: &str);
+
+    /// Returns why no node is to be waited for any more, if that is so. All replies that are left are then lost.
+    fn given_up(&self) -> Option<&str> {
+        None
+    }
 }
 
 pub struct Pipeline<T> {
@@ -147,6 +152,9 @@ impl<T> Pipeline<T> {
 impl Lane {
     /// Sends the commands, or returns the node's refusal.
     fn send(&mut self, nodes: &mut impl Nodes, node: usize) -> Result<Option<String>, Box<dyn Error>> {
+        if let Some(why) = nodes.given_up() {
+            return Ok(Some(format!("{LOST} {why}")));
+        }
         match nodes.refusal(node, self.highest_database)? {
             None => nodes.link(node).0.send(&std::mem::take(&mut self.bytes)).map(|()| None),
             refusal => Ok(refusal),
@@ -154,6 +162,9 @@ impl Lane {
     }
 
     fn read(&mut self, nodes: &mut impl Nodes, node: usize, database: u64) -> Response {
+        if let Some(why) = nodes.given_up() {
+            return Response::Error(format!("{LOST} {why}"));
+        }
         match &self.failure {
             Some(error) if is_passing(error) || database == self.highest_database => {
                 return Response::Error(error.clone());
@@ -178,4 +189,50 @@ impl Lane {
 fn lose(nodes: &mut impl Nodes, node: usize, why: &str) -> String {
     nodes.handle_loss(node, why);
     format!("{LOST} {why}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::Login;
+    use std::net::TcpListener;
+    use std::time::Duration;
+
+    /// Nodes that never answer. The first loss ends all work, as in a restore.
+    struct Silent {
+        clients: Vec<Client>,
+        losses: Vec<String>,
+    }
+
+    impl Nodes for Silent {
+        fn link(&mut self, node: usize) -> (&mut Client, bool) {
+            (&mut self.clients[node], false)
+        }
+
+        fn handle_loss(&mut self, _: usize, why: &str) {
+            self.losses.push(why.to_owned());
+        }
+
+        fn given_up(&self) -> Option<&str> {
+            self.losses.first().map(String::as_str)
+        }
+    }
+
+    #[test]
+    fn no_further_node_is_waited_for_after_the_caller_has_given_up() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string().parse().unwrap();
+        let (mut nodes, mut pipeline) =
+            (Silent { clients: Vec::new(), losses: Vec::new() }, Pipeline::default());
+        for node in 0..3 {
+            nodes.clients.push(Client::connect(&address, &Login::default()).unwrap());
+            nodes.clients[node].set_patience(Duration::from_millis(10)).unwrap();
+            write_command(pipeline.push(node, 0, node), ["PING"]);
+        }
+        let mut lost = Vec::new();
+        pipeline.run(&mut nodes, |node, reply| {
+            lost.extend(matches!(reply, Response::Error(error) if error.starts_with(LOST)).then_some(node))
+        });
+        assert_eq!((lost, nodes.losses.len()), (vec![0, 1, 2], 1));
+    }
 }

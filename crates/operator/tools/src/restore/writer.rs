@@ -397,4 +397,8 @@ impl Nodes for Writer {
     fn handle_loss(&mut self, _: usize, why: &str) {
         self.lost.get_or_insert_with(|| why.to_owned());
     }
+
+    fn given_up(&self) -> Option<&str> {
+        self.lost.as_deref()
+    }
 }
