@@ -26,8 +26,8 @@
 {{- if and (regexMatch "^0[.][0-8][.]" $version) (include "ringslot.mayServe" .) }}{{ $old = $version }}{{ end -}}
 {{- end -}}
 {{- if $old }}
-Pods of Ringslot {{ $old }} run, and this chart upgrades only from 0.9 or later. Upgrade to the chart and the image of 0.9 first,
-and wait until all pods are replaced and ready. Then repeat this upgrade.
+Pods of Ringslot {{ $old }} run, and this chart upgrades only from 0.9 or later. Upgrade the chart and the image to each release
+up to 0.9 in turn, and wait each time until all pods are replaced and ready. Then repeat this upgrade.
 If the pods already run an image of 0.9 or later, {{ .override }}.
 {{- end -}}
 {{- end }}
