@@ -195,6 +195,7 @@ fn lose(nodes: &mut impl Nodes, node: usize, why: &str) -> String {
 mod tests {
     use super::*;
     use crate::client::Login;
+    use crate::transport::Transport;
     use std::net::TcpListener;
     use std::time::Duration;
 
@@ -225,7 +226,9 @@ mod tests {
         let (mut nodes, mut pipeline) =
             (Silent { clients: Vec::new(), losses: Vec::new() }, Pipeline::default());
         for node in 0..3 {
-            nodes.clients.push(Client::connect(&address, &Login::default()).unwrap());
+            nodes
+                .clients
+                .push(Client::connect(&address, &Login::new(None, None, Transport::default())).unwrap());
             nodes.clients[node].set_patience(Duration::from_millis(10)).unwrap();
             write_command(pipeline.push(node, 0, node), ["PING"]);
         }

@@ -32,8 +32,8 @@ pub struct TlsOptions {
     pub insecure: bool,
 }
 
-/// Unencrypted TCP, or TLS with loaded certificates.
-#[derive(Clone)]
+/// Unencrypted TCP, which is the default, or TLS with loaded certificates.
+#[derive(Clone, Default)]
 pub struct Transport(Option<tls::Connector>);
 
 /// A connection.
