@@ -28,7 +28,15 @@ STARTERS: list[tuple[str, str, Starter]] = [
     ("reference/by-hand", "--daemonize", "units.py"),
     ("reference/by-hand", "cluster-witness", starters.witness),
     ("reference/by-hand", "plain-port", "set_ups.py"),
-    ("scaling", "ringslot init", "growing.py"),
+    *(
+        ("scaling", text, "growing.py")
+        for text in ["--hosts", "add-shard", "remove-shard", "address off", "address on"]
+    ),
+    *(
+        ("scaling", text, "changing.py")
+        for text in ["apply", "add-host 10.0.0.4", "remove-host", "--replace", "--cache"]
+    ),
+    ("rotating", "--take-secrets", "rotating.py"),
     ("start", "ringslot --port", starters.first_node),
     ("start", "useradd", starters.service),
     ("start", "docker run --name", starters.container),

@@ -15,10 +15,11 @@ from typing import Any
 import redis
 from hosts import Host, make_hosts
 from manual import block, example
+from printed import Operator, commands
 from sandbox import DEADLINE_S, WORK, failure_of, main, run, start, until
-from set_ups import commands
 
 SETUP = WORK / "ringslot-setup"
+STATUS = block("production", "ringslot status").strip()
 
 
 class Writer:
@@ -65,7 +66,7 @@ def page(text: str, **variables: str) -> str:
 
 def operate(script: str) -> str:
     """Runs commands in the operator's shell."""
-    return run("bash", "-ec", page("login=") + script, cwd=SETUP)
+    return run("bash", "-ec", block("recovering", "login=") + script, cwd=SETUP)
 
 
 def await_status(slots: list[int], replicas: int) -> list[str]:
@@ -73,7 +74,7 @@ def await_status(slots: list[int], replicas: int) -> list[str]:
     primaries: list[Any] = []
 
     def obstacle() -> object:
-        command = page("login=") + page("status --cluster 10.").strip() + " --no-wait --json"
+        command = f"{STATUS} --no-wait --json"
         done = subprocess.run(["bash", "-c", command], cwd=SETUP, capture_output=True, check=False)
         status = json.loads(done.stdout)
         primaries[:] = [node for node in status["nodes"] if node["role"] == "primary"]
@@ -82,13 +83,6 @@ def await_status(slots: list[int], replicas: int) -> list[str]:
 
     until(f"all is well with {slots} slots and {replicas} replicas", obstacle)
     return [node["address"] for node in primaries]
-
-
-def restart_in_turn(hosts: list[Host], script: str) -> None:
-    primaries = await_status([16384], 2)
-    for host in sorted(hosts, key=lambda host: f"{host.address}:7000" in primaries):
-        host.run(script)
-        await_status([16384], 2)
 
 
 def at_the_balancer(database: int) -> Any:
@@ -105,16 +99,16 @@ def cluster_client() -> Any:
 
 def mend_compaction_rule() -> None:
     """Makes a rule between two slots that nobody writes to, and finds and repairs it as the page says."""
-    series, status = at_the_balancer(0).ts(), page("status --cluster 10.")
+    series = at_the_balancer(0).ts()
     for key in ["load", "load:avg"]:
         series.create(key)
     series.createrule("load", "load:avg", "avg", 60000)
     series.add("load", 1, 2)
-    assert "(1 series)" in operate(status)
+    assert "(1 series)" in operate(STATUS)
     (SETUP / "rules.py").write_text(example("reference/options", "python", "key_slot").text)
     assert run(sys.executable, "rules.py", cwd=SETUP).split() == ["load", "load:avg"]
     operate(block("reference/options", "TS.DELETERULE"))
-    assert "Compaction" not in operate(status)
+    assert "Compaction" not in operate(STATUS)
     series.add("load", 2, 4)
 
 
@@ -146,29 +140,22 @@ def from_one_address(old: list[Host], new: list[Host], balancer: Host) -> None:
     replica = next(host.address for host in old if f"{host.address}:7000" not in primaries)
     operate(page("cluster failover", replica=replica))
     until("the replica takes over", lambda: await_status([16384], 2) != [f"{replica}:7000"])
-    balancer.run(page("disable --now haproxy"))
-    restart_in_turn(old, page("cluster-databases"))
-    operate("systemctl() { :; }\n" + page("cluster-databases", files="hosts/*/ringslot.conf"))
-    assert operate(page("config set cluster-shards")).count(": OK") == 6
-    operate(page("openssl", new="'10.0.0.4 10.0.0.5 10.0.0.6'"))
-    for host in new:
-        assert "warning" not in host.run(page("ringslot check"), SETUP / "hosts" / host.address)
-    (added,) = set(await_status([8192, 8192], 4)) & {f"{host.address}:7000" for host in new}
+    operator = Operator(SETUP, [*old, *new], balancer)
+    assert "one-address off" in operator.refusal(page("add-shard"))
+    operator.follow(page("one-address off"))
+    assert operator.sent_to[-1].address == replica and len(operator.sent_to) == 3, "the primary restarts last"
+    operator.follow(page("add-shard"))
+    await_status([8192, 8192], 4)
     writer.await_writes()
     assert_has_keys(cluster_client(), writer.count)
     cli = "redis-cli -c -h 10.0.0.1 -p 7000 $login"
     replies = operate(f"{cli} ts.add load 60000 1; {cli} ts.get {{load}}:avg")
     assert replies.split() == ["60000", "0", "4"], replies
 
-    assert operate(page("config set cluster-shards", shards="1")).count(": OK") == 12
-    operate(page("ringslot drain", primary=added))
-    await_status([16384], 5)
-    for removed, host in enumerate(new, 1):
-        host.run(page("disable --now ringslot"))
-        operate(page("cluster forget", stopped=f"{host.address}:7000"))
-        await_status([16384], 5 - removed)
-    restart_in_turn(old, page("s/^#//"))
-    balancer.run(page("enable --now haproxy"))
+    operator.follow(page("remove-shard"))
+    assert not any(host.services for host in new)
+    await_status([16384], 2)
+    operator.follow(page("one-address on"))
     assert_has_keys(at_the_balancer(0), writer.stop())
     assert at_the_balancer(3).mget("a", "b") == [b"1", b"2"]
 
@@ -184,21 +171,19 @@ def switch(name: str, urls: str, command: str, writer: Writer) -> int:
     return count
 
 
-def add_a_fourth_shard(folder: Path, steps: str, host: Host, writer: Writer) -> None:
+def add_a_fourth_shard(folder: Path, hosts: list[Host], writer: Writer) -> None:
     """Adds a host with two nodes to three shards, and rebalances the slots."""
-    login = page("login=")
 
     def on_6379(script: str) -> str:
-        return run("bash", "-ec", login + script.replace(":7000", ":6379"), cwd=folder)
+        return run("bash", "-ec", script.replace(":7000", ":6379"), cwd=folder)
 
     def obstacle() -> object:
-        status = json.loads(on_6379(page("status --cluster 10.").strip() + " --no-wait --json || true"))
+        status = json.loads(on_6379(f"{STATUS} --no-wait --json || true"))
         slots = [node["slots"] for node in status["nodes"] if node["role"] == "primary"]
         return (status["state"], len(status["nodes"]), slots) != ("ok", 8, [4096] * 4) and status
 
-    on_6379(page("config set cluster-shards", shards="4") + page("openssl"))
-    host.reset()
-    host.run(commands(steps, "hosts/HOST"), folder / "hosts" / host.address)
+    hosts[3].reset()
+    Operator(folder, hosts).follow(f"ringslot init add-shard {hosts[3].address}")
     until("four shards have equal shares", obstacle)
     on_6379(page("ringslot rebalance"))
     writer.await_writes()
@@ -207,7 +192,7 @@ def add_a_fourth_shard(folder: Path, steps: str, host: Host, writer: Writer) -> 
 def from_a_single_node(hosts: list[Host], added: Host, single: Host) -> None:
     (WORK / "old.password").write_text("secret")
     single.start("single", "ringslot --requirepass secret", single.root)
-    folder, steps = WORK / "sharded", run("bash", "-ec", page("ringslot init"), cwd=WORK)
+    folder, steps = WORK / "sharded", run("bash", "-ec", page("ringslot init --hosts"), cwd=WORK)
     for host in hosts:
         host.reset()
         host.run(commands(steps, "hosts/HOST"), folder / "hosts" / host.address)
@@ -221,7 +206,7 @@ def from_a_single_node(hosts: list[Host], added: Host, single: Host) -> None:
     assert len(new.get_primaries()) == 3
     assert_has_keys(new, count)
     writer = Writer(new, count)
-    add_a_fourth_shard(folder, steps, added, writer)
+    add_a_fourth_shard(folder, [*hosts, added], writer)
     assert_has_keys(old, switch("mirror-back", urls, page("--replace"), writer))
 
 

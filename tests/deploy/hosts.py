@@ -6,6 +6,7 @@ deploy/. Their users, sandboxes and timers are left to `make test-packages`.
 
 import os
 import re
+import shlex
 import subprocess
 import uuid
 from collections.abc import Iterable
@@ -24,17 +25,17 @@ ETC = {
 
 
 class Host:
-    """The machine with the address 10.0.0.NUMBER."""
+    """The machine with the address 10.REGION.0.NUMBER."""
 
-    def __init__(self, number: int) -> None:
-        self.address = f"10.0.0.{number}"
+    def __init__(self, number: int, region: int = 0) -> None:
+        self.address, is_ours = f"10.{region}.0.{number}", (region, number) == (0, 1)
         self.root = WORK / self.address
         self.services: dict[str, subprocess.Popen[bytes]] = {}
-        for folder in ["etc/ringslot", "etc/haproxy", "etc/default", "lib"]:
+        for folder in ["etc/ringslot", "etc/haproxy", "etc/default", "etc/systemd/system", "lib"]:
             (self.root / folder).mkdir(parents=True)
         for name, text in ETC.items():
             (self.root / "etc" / name).write_text(text)
-        self.spaces = ["--mount"] if number == 1 else ["--mount", "--net"]
+        self.spaces = ["--mount"] if is_ours else ["--mount", "--net"]
         # Nodes tell machines apart by this id, and put a replica on another one than its primary.
         (self.root / "boot_id").write_text(str(uuid.uuid4()))
         script = "mount --bind boot_id /proc/sys/kernel/random/boot_id; "
@@ -43,11 +44,10 @@ class Host:
             ["unshare", *self.spaces, "sh", "-ec", script], cwd=self.root, stdout=subprocess.PIPE
         )
         assert self.keeper.stdout and self.keeper.stdout.readline()
-        if number != 1:
-            run(
-                *f"ip link add name host{number} up master hub type veth peer name eth0 netns {self.keeper.pid}".split()
-            )
-            self.run(f"ip link set lo up; ip link set eth0 up; ip address add {self.address}/24 dev eth0")
+        if not is_ours:
+            link = f"host{region * 100 + number}"
+            run(*f"ip link add name {link} up master hub type veth peer name eth0 netns {self.keeper.pid}".split())
+            self.run(f"ip link set lo up; ip link set eth0 up; ip address add {self.address}/15 dev eth0")
 
     def shell(self, commands: str, folder: Path = WORK) -> list[str]:
         """Returns the command line of a shell on this host."""
@@ -56,11 +56,11 @@ class Host:
     def run(self, commands: str, folder: Path = WORK) -> str:
         """Runs commands, and then stops and starts units as the commands have asked. Returns the output."""
         output = run(*self.shell('systemctl() { echo "@systemctl $*"; }\n' + commands, folder))
-        for action, units in re.findall(r"(?m)^@systemctl (\w+ --now|start|restart|stop) (.*)", output):
+        for action, units in re.findall(r"(?m)^@systemctl (\w+ --now|start|restart|reload|stop) (.*)", output):
             for unit in units.split():
-                if action in ["disable --now", "stop", "restart"] and unit in self.services:
+                if action in ["disable --now", "stop", "restart", "reload"] and unit in self.services:
                     self.stop(unit)
-                if action in ["enable --now", "start", "restart"]:
+                if action in ["enable --now", "start", "restart", "reload"]:
                     self.start_unit(unit)
         return output
 
@@ -77,17 +77,22 @@ class Host:
             self.start(unit, "/usr/sbin/haproxy -f /etc/haproxy/haproxy.cfg")
             return
         name, _, instance = unit.partition("@")
-        text = (SOURCE / "deploy" / (name if "." in name else f"{name}.service")).read_text()
+        file = name if "." in name else f"{name}.service"
+        installed = self.root / "etc/systemd/system" / file
+        text = (installed if installed.exists() else SOURCE / "deploy" / file).read_text()
         if name.endswith(".timer"):
             return
         settings = dict(re.findall(r"(?m)^(\w+)=(.*)", text))
         command = (
             settings["ExecStart"].removeprefix("/usr/local/bin/").replace("ringslot.conf", f"{instance or name}.conf")
         )
-        state = Path("/var/lib", settings["StateDirectory"], instance)
+        state = Path("/var/lib", settings.get("StateDirectory", ""), instance)
         self.run(f"mkdir -p {state}")
+        if "EnvironmentFile" in settings:
+            variables = f"set -af; {settings.get('Environment', ':')}; . {settings['EnvironmentFile']}"
+            command = f"bash -ec {shlex.quote(f'{variables}; exec {command}')}"
         if settings["Type"] == "oneshot":
-            self.run(f"set -a; {settings['Environment']}; . {settings['EnvironmentFile']}; {command}")
+            self.run(command)
         else:
             self.start(unit, command, state)
 
@@ -112,5 +117,5 @@ def make_hosts(program: Path, numbers: Iterable[int] = NUMBERS) -> list[Host]:
     # The hosts share the processors of one machine, and a full sync need not begin with five idle seconds.
     # Without the unit's limit on open files, nodes would lower maxclients, each to its own number.
     os.environ["RINGSLOT_DEFAULTS"] = "cores 1\nrepl-diskless-sync-delay 0\nmaxclients 1000"
-    run("sh", "-ec", "ip link add name hub up type bridge; ip address add 10.0.0.1/24 dev hub")
+    run("sh", "-ec", "ip link add name hub up type bridge; ip address add 10.0.0.1/15 dev hub")
     return [Host(number) for number in numbers]

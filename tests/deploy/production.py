@@ -162,7 +162,7 @@ def test(program: Path) -> None:
     start_cluster(hosts, balancer)
     crash_the_primary(hosts, switch(valkey))
     back_up_and_restore(hosts, balancer)
-    run("bash", "-ec", block("scaling", "openssl req"), cwd=SETUP)
+    run("bash", "-ec", block("scaling", "add-host 10.0.0.4"), cwd=SETUP)
     run("openssl", "verify", "-CAfile", CA, "-verify_ip", balancer.address, SETUP / "hosts/10.0.0.4/node.crt")
 
 

@@ -14,6 +14,7 @@ from typing import Any
 import redis
 from hosts import Host, make_hosts
 from manual import block, examples
+from printed import Operator, commands
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 from sandbox import DEADLINE_S, WORK, failure_of, main, run, until
@@ -188,6 +189,21 @@ def rotate_set_up_of_init(hosts: list[Host], balancer: Host) -> Cluster:
     return cluster
 
 
+def add_a_host_after_the_rotations(hosts: list[Host], new: Host, balancer: Host) -> None:
+    """The new files are copies of outdated ones, and the new CA is from openssl."""
+    operator = Operator(SETUP, [*hosts, new], balancer)
+    steps = operator.run(block("scaling", "add-host 10.0.0.4"))
+    assert "--take-secrets" in operator.refusal(block("scaling", "apply"))
+    operator.run(block("rotating", "--take-secrets"))
+    assert secret("app.password") in secret("app.url")
+    assert secret("backup.password") in (SETUP / "backup/ringslot-backup").read_text()
+    assert (SETUP / "hosts/10.0.0.1/ca.crt").read_text() == (SETUP / "ca.crt").read_text()
+    operator.apply()
+    new.run(commands(steps, "hosts/HOST"), SETUP / "hosts" / new.address)
+    await_service(new, 6380)
+    new.reset()
+
+
 def rotate_requirepass(hosts: list[Host], lines: str, save: str = "") -> None:
     (SETUP / "secrets/default.password").write_text("first")
     for host in hosts:
@@ -238,10 +254,11 @@ def rescue(cluster: Cluster, mistake: str, option: str) -> None:
 
 
 def test(program: Path) -> None:
-    *hosts, balancer = make_hosts(program, [1, 2, 3, 10])
+    *hosts, new, balancer = make_hosts(program, [1, 2, 3, 4, 10])
     cluster = rotate_set_up_of_init(hosts, balancer)
     rescue(cluster, "acl setuser admin resetpass '>mistyped'", "--user")
     rescue(cluster, "config set client-output-buffer-limit 'normal 1 0 0'", "--client")
+    add_a_host_after_the_rotations(hosts, new, balancer)
     rotate_requirepass(hosts, "")
     rotate_requirepass(hosts, "aclfile /etc/ringslot/users.acl\n", page("all acl save"))
 

@@ -11,13 +11,8 @@ from pathlib import Path
 import redis
 from hosts import Host, make_hosts
 from manual import example
+from printed import commands
 from sandbox import SOURCE, WORK, failure_of, main, run, until
-
-
-def commands(steps: str, text: str) -> str:
-    """Returns the commands of the printed step that has a text."""
-    (step,) = [step for step in re.split(r"(?m)^\d\. ", steps) if text in step]
-    return "\n".join(re.findall(r"(?m)^ {7}(.*)", step))
 
 
 def set_up(hosts: dict[str, Host], folder: Path, options: str, roles: list[str]) -> str:

@@ -124,6 +124,12 @@ fn the_manual_leads_from_one_shard_to_several_and_back_under_writes() {
 
 #[test]
 #[ignore = "needs HAProxy: make test-all"]
+fn the_manual_adds_a_cache_exchanges_hosts_and_promotes_a_standby() {
+    run_isolated("changing.py");
+}
+
+#[test]
+#[ignore = "needs HAProxy: make test-all"]
 fn the_manual_rotates_passwords_secrets_and_certificates() {
     run_isolated("rotating.py");
 }

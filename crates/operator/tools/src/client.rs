@@ -104,6 +104,11 @@ pub fn read_password(path: &Path) -> Result<Vec<u8>, String> {
 }
 
 impl Access {
+    /// Returns what the options for this user, this file and this use of TLS would be.
+    pub fn of(user: &str, password_file: PathBuf, tls: TlsOptions) -> Access {
+        Access { user: Some(user.into()), password_file: Some(password_file), tls }
+    }
+
     /// Returns the login that the options describe. Fails if one of their files cannot be used, or if a user has no password.
     pub fn login(&self) -> Result<Login, Box<dyn Error>> {
         let password = match &self.password_file {

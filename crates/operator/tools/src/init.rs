@@ -1,4 +1,4 @@
-//! `ringslot init`: writes the files of a production set-up.
+//! `ringslot init`: writes the files of a production set-up. Its subcommands, in [`change`], change one that exists.
 //!
 //! ```text
 //!     options --> layout: which node runs where --+--> node_file, balancer, backups --> a new directory
@@ -12,6 +12,7 @@
 mod backups;
 mod balancer;
 mod certificates;
+mod change;
 mod host;
 mod layout;
 mod node_file;
@@ -38,7 +39,13 @@ const LEAST_MEMORY: u64 = 1 << 20;
 
 /// Options of `ringslot init`.
 #[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct Options {
+    #[command(subcommand)]
+    change: Option<change::Command>,
+    /// Whether the nodes evict keys, and keep none on the disk. Only a second instance can be a cache.
+    #[arg(skip)]
+    is_cache: bool,
     /// The IP addresses or DNS names of the hosts: one for a single node, three or more for a cluster
     #[arg(long, value_name = "HOST,..", value_delimiter = ',', required = true)]
     hosts: Vec<Host>,
@@ -88,6 +95,9 @@ type Files = Vec<(String, String)>;
 
 /// Writes the directory, and prints the next steps.
 pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
+    if let Some(command) = &options.change {
+        return change::run(command);
+    }
     let layout = Layout::of(options)?;
     let directory = output::new_path(&options.to)?;
     let mut files = configurations(&layout, &Secrets::draw()?)?;
@@ -111,15 +121,20 @@ fn configurations(layout: &Layout<'_>, secrets: &Secrets) -> Result<Files, Box<d
         node_file::verify(&text)?;
         files.push((format!("hosts/{}/{}", node.host, layout.file_of(node)), text));
     }
-    for user in User::OF_CLIENTS {
-        files.push((format!("secrets/{}.password", user.name()), format!("{}\n", secrets.password(user))));
-    }
-    files.push(("secrets/app.url".into(), layout.url(secrets.password(User::App)) + "\n"));
+    files.extend(passwords(layout, secrets, "secrets"));
     files.push(("backup/ringslot-backup".into(), backups::text(layout, secrets)));
     if let Some(address) = &layout.options.one_address {
         files.push(("balancer/haproxy.cfg".into(), balancer::text(layout.options, address)));
     }
     Ok(files)
+}
+
+/// Returns the files with the passwords of clients, and with the URL for applications.
+fn passwords(layout: &Layout<'_>, secrets: &Secrets, folder: &str) -> Files {
+    let file =
+        |user: User| (format!("{folder}/{}.password", user.name()), format!("{}\n", secrets.password(user)));
+    let url = (format!("{folder}/app.url"), layout.url(secrets.password(User::App)) + "\n");
+    User::OF_CLIENTS.map(file).into_iter().chain([url]).collect()
 }
 
 fn certificates(options: &Options) -> Result<Files, rcgen::Error> {
@@ -128,7 +143,7 @@ fn certificates(options: &Options) -> Result<Files, rcgen::Error> {
     let mut files = vec![("ca.crt".into(), ca.certificate.clone()), ("secrets/ca.key".into(), ca.key)];
     files.extend(balancer.map(|_| (format!("balancer/{}", balancer::CA_FILE), ca.certificate.clone())));
     for host in &options.hosts {
-        let own = authority.issue(host, balancer)?;
+        let own = authority.issue(host, balancer.into_iter())?;
         let texts =
             [("ca.crt", ca.certificate.clone()), ("node.crt", own.certificate), ("node.key", own.key)];
         files.extend(texts.map(|(name, text)| (format!("hosts/{host}/{name}"), text)));

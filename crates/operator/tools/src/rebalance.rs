@@ -123,6 +123,12 @@ pub fn drain(options: &DrainOptions) -> Result<ExitCode, Box<dyn Error>> {
     run(&options.common, &weights, Givers::Drained)
 }
 
+/// Does the same for the primary with this id.
+pub(crate) fn drain_one(id: &str, cluster: Vec<Address>, access: Access) -> Result<ExitCode, Box<dyn Error>> {
+    let common = Common { cluster, by: Measure::Slots, dry_run: false, access };
+    drain(&DrainOptions { nodes: vec![Name::Id(id.into())], common })
+}
+
 fn run(options: &Common, weights: &[Weight], givers: Givers) -> Result<ExitCode, Box<dyn Error>> {
     let login = options.access.login()?;
     let mut seeds = options.cluster.clone();

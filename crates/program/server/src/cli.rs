@@ -28,7 +28,7 @@ Ringslot: a Redis-compatible cluster node.
 Usage: ringslot [/path/to/ringslot.conf] [--directive value ...] [-]
        ringslot -                    (read the configuration from standard input)
        ringslot cluster [options]    (run a test cluster on this machine)
-       ringslot init [options]       (write the configuration, users and certificates for production)
+       ringslot init [options]       (write the files of a set-up for production, or change its hosts and shards)
        ringslot status [options]     (show the shards of a cluster, and its problems with their remedies)
        ringslot doctor [options]     (check the kernel, io_uring and limits of this machine)
        ringslot health [--ready]     (ask a node of this machine whether it is alive, or ready)
@@ -177,7 +177,7 @@ struct OwnCommands {
 enum OwnCommand {
     /// Run a test cluster on this machine, in the foreground
     Cluster(local_cluster::Options),
-    /// Write a folder for each host of a production set-up, with configuration, users and certificates
+    /// Write a folder for each host of a production set-up, with configuration, users and certificates; or change such a set-up
     Init(init::Options),
     /// Show the shards, lag and memory of a cluster or a node, and each problem with its remedy
     Status(status::Options),

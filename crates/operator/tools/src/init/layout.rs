@@ -12,7 +12,7 @@ const PORT_BEHIND_BALANCER: u16 = 7000;
 /// The bus port is the port of a node plus this number.
 pub const BUS_OFFSET: u16 = 10_000;
 /// `cluster-join` takes so many places.
-const MOST_NODES: usize = 64;
+pub const MOST_NODES: usize = 64;
 /// The percentage of a host's memory for its nodes. The rest is for what `maxmemory` does not count, and for the system.
 const MEMORY_PERCENT: usize = 70;
 
@@ -34,15 +34,7 @@ pub struct Node<'a> {
 impl<'a> Layout<'a> {
     /// Lays the nodes out. Fails with the remedy if the options do not fit together.
     pub fn of(options: &'a Options) -> Result<Layout<'a>, String> {
-        let mut named = BTreeSet::new();
-        if let Some(twice) = options.hosts.iter().find(|&host| !named.insert(host)) {
-            return Err(format!("--hosts names {twice} twice."));
-        }
-        if named.iter().any(|host| discriminant(*host) != discriminant(&options.hosts[0])) {
-            return Err(
-                "--hosts takes either IP addresses or names, because redirections have one kind.".into()
-            );
-        }
+        check_hosts(&options.hosts)?;
         let (hosts, shards) = (options.hosts.len(), usize::from(options.shards));
         let replicas = options.replicas.map_or(if shards == 1 { hosts - 1 } else { 1 }, usize::from);
         if options.one_address.is_some() && (shards > 1 || hosts == 1) {
@@ -123,6 +115,26 @@ impl<'a> Layout<'a> {
     }
 }
 
+/// Fails if these cannot be the hosts of one set-up.
+pub fn check_hosts(hosts: &[Host]) -> Result<(), String> {
+    let mut named = BTreeSet::new();
+    if let Some(twice) = hosts.iter().find(|&host| !named.insert(host)) {
+        return Err(format!("The set-up would have the host {twice} twice."));
+    }
+    match hosts.iter().find(|&host| discriminant(host) != discriminant(&hosts[0])) {
+        Some(other) => Err(format!(
+            "The hosts have either IP addresses or names, because redirections have one kind. {} and {other} differ in that.",
+            hosts[0]
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Returns whether the loss of one host would leave no majority of the primaries. With fewer than three shards, replicas vote, too.
+pub fn has_half_of_primaries(hosts: usize, shards: usize) -> bool {
+    shards >= 3 && 2 * shards.div_ceil(hosts) >= shards
+}
+
 fn check_cluster(hosts: usize, shards: usize, replicas: usize, nodes: usize) -> Result<(), String> {
     Err(match () {
         () if hosts < 3 => "A cluster needs three hosts, because a failover needs a majority. With --replicas 1 and one \
@@ -137,7 +149,7 @@ fn check_cluster(hosts: usize, shards: usize, replicas: usize, nodes: usize) -> 
             "--shards {shards} with --replicas {replicas} makes {nodes} nodes, which do not divide evenly among {hosts} hosts. \
              Change one of these numbers."
         ),
-        () if shards >= 3 && 2 * shards.div_ceil(hosts) >= shards => {
+        () if has_half_of_primaries(hosts, shards) => {
             "One host would have half of the primaries, and its loss would stop the cluster. Choose an odd number of shards.".into()
         }
         () => return Ok(()),

@@ -15,7 +15,8 @@ pub fn text(layout: &Layout<'_>, node: &Node<'_>, secrets: &Secrets) -> String {
     if layout.is_cluster() {
         sections.extend([between_nodes(layout, secrets), cluster(layout, node)]);
     }
-    sections.extend([data(layout, node), console(node)]);
+    let data = if layout.options.is_cache { cache(layout, node) } else { data(layout, node) };
+    sections.extend([data, console(node)]);
     sections.join("\n")
 }
 
@@ -155,6 +156,28 @@ fn data(layout: &Layout<'_>, node: &Node<'_>) -> String {
         },
         cores.map(|cores| format!("cores {cores}\n")).unwrap_or_default()
     )
+}
+
+/// Returns what a cache has in place of [`data`].
+fn cache(layout: &Layout<'_>, node: &Node<'_>) -> String {
+    let mut text = format!(
+        "# A cache keeps nothing on the disk, and evicts keys at its limit.\n\
+         appendonly no\n\
+         save \"\"\n\
+         maxmemory {}\n\
+         maxmemory-policy allkeys-adaptive\n",
+        layout.maxmemory()
+    );
+    if layout.is_cluster() {
+        text += "# If all copies are lost, the cache begins empty, and waits for no operator.\ncluster-replace-lost-shards yes\n";
+    }
+    if layout.options.compress {
+        text += "value-compression yes\n";
+    }
+    text.extend(
+        node.is_witness.then_some(1).or(layout.options.cores).map(|cores| format!("cores {cores}\n")),
+    );
+    text
 }
 
 fn console(node: &Node<'_>) -> String {

@@ -57,10 +57,7 @@ pub struct Secrets {
 impl Secrets {
     /// Draws new secrets from the kernel.
     pub fn draw() -> Result<Secrets, String> {
-        let mut bytes = [[0; 32]; 6];
-        let read = File::open(RANDOMNESS).and_then(|mut file| file.read_exact(bytes.as_flattened_mut()));
-        read.map_err(|error| format!("cannot read {RANDOMNESS}: {error}"))?;
-        let [of_bus, passwords @ ..] = bytes.map(|secret| hexadecimal(&secret));
+        let [of_bus, passwords @ ..] = draw::<6>()?;
         Ok(Secrets { passwords, of_bus })
     }
 
@@ -70,11 +67,19 @@ impl Secrets {
 
     /// Returns the line that defines a user, with the hash of the password.
     pub fn line(&self, user: User) -> String {
-        format!(
-            "user {} on #{} {}",
-            user.name(),
-            hexadecimal(&Sha256::digest(self.password(user))),
-            user.rules()
-        )
+        format!("user {} on #{} {}", user.name(), hash(self.password(user)), user.rules())
     }
+}
+
+/// Draws so many secrets from the kernel.
+pub fn draw<const COUNT: usize>() -> Result<[String; COUNT], String> {
+    let mut bytes = [[0; 32]; COUNT];
+    let read = File::open(RANDOMNESS).and_then(|mut file| file.read_exact(bytes.as_flattened_mut()));
+    read.map_err(|error| format!("cannot read {RANDOMNESS}: {error}"))?;
+    Ok(bytes.map(|secret| hexadecimal(&secret)))
+}
+
+/// Returns the hash by which an ACL rule names a password.
+pub fn hash(password: &str) -> String {
+    hexadecimal(&Sha256::digest(password))
 }

@@ -29,10 +29,15 @@ pub fn text(layout: &Layout<'_>) -> String {
         backups(layout),
         "Keep the folder secrets in a safe place. The passwords cannot be read from the nodes.".into(),
     ]);
-    let numbered = |(number, step): (u32, String)| {
+    numbered(steps) + "\n" + &addresses(layout, "secrets")
+}
+
+/// Returns steps as a list. In a step, a line that begins with a tab is a command.
+pub fn numbered(steps: Vec<String>) -> String {
+    let item = |(number, step): (u32, String)| {
         format!("{number}. {}\n", step.replace('\n', "\n   ").replace('\t', "    "))
     };
-    (1..).zip(steps).map(numbered).collect::<String>() + "\n" + &addresses(layout)
+    (1..).zip(steps).map(item).collect()
 }
 
 /// Returns a text for each node of one host, with this separator between them.
@@ -40,7 +45,7 @@ fn for_each_node(layout: &Layout<'_>, separator: &str, text: impl Fn(&Node<'_>) 
     layout.on_one_host().iter().map(text).collect::<Vec<_>>().join(separator)
 }
 
-fn firewall(layout: &Layout<'_>) -> String {
+pub fn firewall(layout: &Layout<'_>) -> String {
     let ports = |port: fn(&Node<'_>) -> u16| for_each_node(layout, ",", |node| port(node).to_string());
     let mut text = "Open these TCP ports on each host:\n".to_owned();
     if layout.options.one_address.is_some() {
@@ -90,9 +95,10 @@ fn backups(layout: &Layout<'_>) -> String {
     )
 }
 
-fn addresses(layout: &Layout<'_>) -> String {
+/// Returns the addresses of a set-up whose passwords are in this folder.
+pub fn addresses(layout: &Layout<'_>, secrets: &str) -> String {
     let mut text = format!(
-        "URL for applications: {}\n    secrets/app.url has it with the password.\n",
+        "URL for applications: {}\n    {secrets}/app.url has it with the password.\n",
         layout.url("PASSWORD")
     );
     let needs_cluster_client = layout.is_cluster() && layout.options.one_address.is_none();
