@@ -1,5 +1,7 @@
 //! The files of `ringslot init`. tests/deploy/production.py and set_ups.py run them on hosts.
 
+mod changes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;

@@ -124,9 +124,9 @@ pub fn drain(options: &DrainOptions) -> Result<ExitCode, Box<dyn Error>> {
 }
 
 /// Does the same for the primary with this id.
-pub(crate) fn drain_one(id: &str, cluster: Vec<Address>, access: Access) -> Result<ExitCode, Box<dyn Error>> {
+pub(crate) fn drain_one(id: &str, cluster: Vec<Address>, access: Access) -> Result<(), Box<dyn Error>> {
     let common = Common { cluster, by: Measure::Slots, dry_run: false, access };
-    drain(&DrainOptions { nodes: vec![Name::Id(id.into())], common })
+    drain(&DrainOptions { nodes: vec![Name::Id(id.into())], common }).map(drop)
 }
 
 fn run(options: &Common, weights: &[Weight], givers: Givers) -> Result<ExitCode, Box<dyn Error>> {
