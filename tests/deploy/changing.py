@@ -77,6 +77,15 @@ def a_full_cache_refuses_no_job(operator: Operator, host: Host) -> None:
     assert "WRONGPASS" in failure_of("redis-cli", "-e", "-u", with_other_password, "--cacert", SETUP / "ca.crt", "ping")
 
 
+def a_cache_outlasts_the_loss_of_all_its_nodes(hosts: list[Host]) -> None:
+    assert connect(url_of("secrets/cache")).set("a", "1")
+    for host in hosts:
+        host.services["ringslot@cache"].kill()
+    for host in hosts:
+        host.run("systemctl restart ringslot@cache")
+    assert connect(url_of("secrets/cache")).get("a") is None
+
+
 def assert_members(hosts: list[Host]) -> None:
     """Both instances have exactly these hosts, also in the files from which their nodes start again."""
     for port, secrets, file in [(7000, "secrets", "ringslot.conf"), (7100, "secrets/cache", "cache.conf")]:
@@ -122,8 +131,7 @@ def a_standby_takes_over(source: list[Host], standby: list[Host], count: int) ->
 
     for host in source:
         host.crash()
-    promote = [one for one in block("migrating", "PROMOTE").splitlines() if "--source" not in one]
-    assert "Promoted." in operator.run("\n".join(promote))
+    assert "Promoted." in operator.run(block("migrating", "ringslot promote"))
     assert_has_keys(queue, Writer(queue, count).stop())
     assert queue.lrange("jobs", 0, -1) == [b"%d" % job for job in range(200)] and queue.ttl("session") > 0
     assert cache.set("a", "2")
@@ -135,6 +143,7 @@ def test(program: Path) -> None:
     set_up(hosts[:3], balancer)
     operator = Operator(SETUP, hosts, balancer)
     a_full_cache_refuses_no_job(operator, hosts[0])
+    a_cache_outlasts_the_loss_of_all_its_nodes(hosts[:3])
     a_standby_takes_over([*hosts, balancer], standby, hosts_come_and_go(operator, hosts))
 
 

@@ -207,7 +207,7 @@ def from_a_single_node(hosts: list[Host], added: Host, single: Host) -> None:
     assert_has_keys(new, count)
     writer = Writer(new, count)
     add_a_fourth_shard(folder, [*hosts, added], writer)
-    assert_has_keys(old, switch("mirror-back", urls, page("--replace"), writer))
+    assert_has_keys(old, switch("mirror-back", urls, page('"$old" --replace'), writer))
 
 
 def test(program: Path) -> None:

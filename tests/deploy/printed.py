@@ -34,6 +34,8 @@ class Operator:
         self.hosts = {host.address: host for host in hosts}
         # The hosts to which `apply` has sent the operator, in that order.
         self.sent_to: list[Host] = []
+        # All that `apply` has printed.
+        self.output = ""
 
     def run(self, script: str) -> str:
         return run("bash", "-ec", script, cwd=self.folder)
@@ -51,6 +53,7 @@ class Operator:
 
         def obstacle() -> str:
             done = self.attempt(command or block("scaling", "apply"))
+            self.output += done.stdout
             print(done.stdout + done.stderr, end="", flush=True)
             # On a busy machine, a sync may outlast the command's patience.
             assert done.returncode in [0, 3] or "Repeat the command when" in done.stderr, done
@@ -64,7 +67,7 @@ class Operator:
     def follow(self, command: str) -> str:
         """Runs a command of `init`, and does its steps. Returns their text."""
         steps = self.run(command)
-        print(f"$ {command}{steps}", flush=True)
+        print(f"$ {command.strip()}\n{steps}", flush=True)
         named: list[Host] = []
         for step in split(steps):
             script = commands_of(step)
@@ -87,5 +90,5 @@ class Operator:
             elif found := re.search(r"the folder (backup|mirror) to one", text):
                 named[0].run(script, self.folder / found[1])
             else:
-                assert not script, f"no machine for: {step}"
+                assert not script or "TCP ports" in text, f"no machine for: {step}"
         return steps

@@ -11,7 +11,7 @@ from pathlib import Path
 import redis
 from hosts import Host, make_hosts
 from manual import example
-from printed import commands
+from printed import Operator, commands
 from sandbox import SOURCE, WORK, failure_of, main, run, until
 
 
@@ -124,16 +124,35 @@ def the_recipe_for_one_address_works(hosts: list[Host]) -> None:
     assert redis.Redis("10.0.0.2", password="PASSWORD", db=3).mset({"a": "1", "b": "2"})
 
 
+def a_new_host_fills_the_gap_in_another_shard(hosts: list[Host]) -> None:
+    """The cluster itself moves a replica only after a shard has lost its last one."""
+    folder = WORK / "six"
+    steps = set_up({host.address: host for host in hosts[:6]}, folder, "--shards 3", ["primary", "replica"] * 3)
+    operator = Operator(folder, hosts)
+    operator.follow("ringslot init add-host 10.0.0.7")
+    operator.apply()
+
+    def shards() -> list[list[str]]:
+        status = operator.run(commands(steps, "ringslot status") + " --no-wait --json || true")
+        found: dict[int, list[str]] = {}
+        for node in json.loads(status)["nodes"]:
+            found.setdefault(node["shard"], []).append(node["address"].partition(":")[0])
+        return sorted(found.values(), key=len)
+
+    operator.follow(f"ringslot init remove-host {shards()[0][0]}")
+    assert [len(shard) for shard in shards()] == [2, 2, 2] and "becomes a replica of" in operator.output
+
+
 def test(program: Path) -> None:
-    six = make_hosts(program, range(1, 7))
-    hosts = six[:3]
+    seven = make_hosts(program, range(1, 8))
+    hosts = seven[:3]
     set_up({hosts[1].address: hosts[1]}, WORK / "single", "--tls", ["primary"])
     a_witness_and_a_balancer_on_a_host(hosts)
     three_shards_with_names_outlast_a_host(hosts)
     a_lost_quorum_is_recovered(hosts)
     the_recipe_for_one_address_works(hosts)
     set_up({host.address: host for host in hosts}, WORK / "three", "--no-sync-commit", ["primary"] + ["replica"] * 2)
-    set_up({host.address: host for host in six}, WORK / "six", "--shards 3", ["primary", "replica"] * 3)
+    a_new_host_fills_the_gap_in_another_shard(seven)
 
 
 if __name__ == "__main__":

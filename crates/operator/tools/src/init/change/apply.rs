@@ -19,6 +19,7 @@ mod settings;
 use super::directory::Directory;
 use super::set_up::{SetUp, listed};
 use super::{Outcome, steps};
+use crate::client::info_field;
 use crate::init::{INSTALLED, memory_limit};
 use crate::rebalance;
 use crate::terminal::{say, say_lines};
@@ -160,11 +161,20 @@ fn hand_over(looks: &[Look<'_>], index: usize, next: &Next) -> ExitCode {
             )
         }
         _ => {
+            for running in looks.iter().flat_map(|look| &look.running) {
+                let wanted = info_field(&running.cluster_info, "cluster_growing_slots_wanted");
+                if !wanted.is_empty() {
+                    say(format!(
+                        "{} is still taking its {wanted} slots, and goes on by itself.",
+                        running.node.place()
+                    ));
+                }
+            }
             let absent: Vec<_> = looks.iter().flat_map(|look| &look.absent).collect();
             match absent.is_empty() {
                 true => say("The nodes are as the files say. Nothing remains."),
                 false => {
-                    absent.iter().for_each(|(_, why)| say(why));
+                    absent.iter().for_each(|(_, why)| say(format!("Not running yet: {why}")));
                     say(format!(
                         "The running nodes are ready. Start the new ones: {}",
                         listed(absent.iter().map(|(node, _)| node.place()))

@@ -36,7 +36,7 @@ pub struct Running<'a> {
     pub directives: BTreeMap<String, String>,
     /// The reply to CLUSTER NODES.
     listing: String,
-    cluster_info: String,
+    pub cluster_info: String,
 }
 
 pub fn access(instance: &Instance) -> Access {

@@ -96,7 +96,15 @@ pub fn next(cluster: &Cluster<'_>) -> Next {
             member.place
         ));
     }
-    leave(cluster).or_else(|| restart(cluster, true)).unwrap_or(Next::Done)
+    let lacks_shard = (1..cluster.shards).contains(&primaries.len()).then(|| {
+        Next::Wait(format!(
+            "The cluster has {} of its {} shards. If the new nodes have become replicas, take their hosts out with `ringslot init remove-shard`, \
+             and add them again.",
+            primaries.len(),
+            cluster.shards
+        ))
+    });
+    leave(cluster).or_else(|| restart(cluster, true)).or(lacks_shard).unwrap_or(Next::Done)
 }
 
 /// Rule 3.
@@ -203,6 +211,7 @@ mod tests {
     fn each_state_has_its_step() {
         for (text, shards, wanted) in [
             ("a b>a c>a", 1, "Done"),
+            ("a b>a c>a d>a", 2, "Wait(\"The cluster has 1 of its 2"),
             ("a b>a c>a,d", 1, "Wait(\"c does not answer"),
             ("a b>a c>a,ls", 1, "Wait(\"c does not answer"),
             ("a b>a c,n", 1, "Wait(\"c has neither"),
