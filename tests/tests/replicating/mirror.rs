@@ -4,6 +4,7 @@ mod access;
 mod clusters;
 mod data;
 mod ending;
+mod filters;
 mod following;
 mod guards;
 mod hosts;

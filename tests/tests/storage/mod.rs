@@ -12,6 +12,7 @@ mod full_voters;
 mod moments;
 mod persistence;
 mod restore;
+mod restore_filters;
 mod sick_disk;
 mod slow_receivers;
 mod stalled_disk;

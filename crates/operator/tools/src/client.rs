@@ -92,6 +92,19 @@ pub fn info_field<'i>(info: &'i str, name: &str) -> &'i str {
     info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or_default()
 }
 
+/// Returns the names in a reply to SCAN, and moves the cursor on. Returns `None` for any other reply.
+pub fn scanned(reply: Response, cursor: &mut Vec<u8>) -> Option<Vec<Vec<u8>>> {
+    let Response::Array(parts) = reply else { return None };
+    let Ok([Response::Text(next), Response::Array(names)]) = <[_; 2]>::try_from(parts) else { return None };
+    *cursor = next;
+    Some(
+        names
+            .into_iter()
+            .filter_map(|name| if let Response::Text(name) = name { Some(name) } else { None })
+            .collect(),
+    )
+}
+
 /// Returns the first line of a file.
 pub fn read_password(path: &Path) -> Result<Vec<u8>, String> {
     let in_file = |error| format!("cannot read the password in {}: {error}", path.display());

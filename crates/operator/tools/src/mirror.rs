@@ -12,6 +12,7 @@
 //!    restored. Whenever a slot is in doubt, all of its keys are compared.
 //! 2. The [`tracker`] knows which offsets of the stream a dump includes, so no command is replayed onto a value that has it.
 //! 3. Nothing is kept across a restart but the [`marker`] in the target. A new run copies everything again.
+//! 4. With a filter, both sides show only the keys that it takes, under the source's numbers of databases. So no step sees others.
 //!
 //! docs/internals/mirror.md has the reasons.
 
@@ -19,6 +20,7 @@ mod changes;
 mod compare;
 mod copy;
 mod definitions;
+mod dry_run;
 mod ending;
 mod family;
 mod fault;
@@ -31,11 +33,15 @@ mod nodes;
 mod report;
 mod shard;
 mod tally;
+mod territory;
 mod tracker;
 
+pub(crate) use nodes::Info;
+
+use crate::filter::Filter;
 use fault::{Fault, Step};
 use follower::Follower;
-use nodes::{Purpose, Side, Url};
+use nodes::{Purpose, SOURCE, Side, TARGET, Url};
 use report::{Progress, Report};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::error::Error;
@@ -72,6 +78,12 @@ pub struct Options {
     /// Compare both sides and write nothing; the exit code is 0 if they are equal
     #[arg(long, conflicts_with_all = ["replace", "allow_empty", "scan", "standby"])]
     compare: bool,
+    /// Tell what the first copy would write, replace, delete and skip, and change nothing
+    #[arg(long, conflicts_with = "compare")]
+    dry_run: bool,
+    /// Let applications and other mirrors write the target's keys that the filters leave out
+    #[arg(long)]
+    shared: bool,
     /// Allow a target that is not empty, and delete there what the source does not have
     #[arg(long)]
     replace: bool,
@@ -99,6 +111,8 @@ pub struct Options {
     /// The time between two lines of progress
     #[arg(long, value_name = "SECONDS", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
     interval: u16,
+    #[command(flatten)]
+    filter: Filter,
 }
 
 /// Mirrors until a signal ends the work, or compares. Fails if something cannot be carried.
@@ -106,10 +120,17 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     // The URLs are not parsed by clap, whose errors would repeat a password.
     let from = Url::parse(&options.from).map_err(|why| format!("--from: {why}"))?;
     let to = Url::parse(&options.to).map_err(|why| format!("--to: {why}"))?;
+    let filter = options.filter.checked()?;
+    if options.shared && !filter.is_active() {
+        return Err("--shared needs filters that say which keys of the target are the mirror's.".into());
+    }
     if options.compare {
-        let (source, target) =
-            (Side::open("source", from, Purpose::Reading)?, Side::open("target", to, Purpose::Reading)?);
-        return Ok(compare::run(source, target, options)?);
+        let source = Side::open(SOURCE, from, Purpose::Reading, &filter)?;
+        return Ok(compare::run(source, Side::open(TARGET, to, Purpose::Reading, &filter)?, options)?);
+    }
+    if options.dry_run {
+        let (source, target) = open_sides(&from, &to, &filter, options)?;
+        return Ok(dry_run::run(source, target, options)?);
     }
     let directory = options.spool_dir.clone().or_else(|| std::env::var_os("TMPDIR").map(PathBuf::from));
     let room = changes::Room {
@@ -129,7 +150,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         signal_hook::flag::register(signal, is_ending.clone())?;
     }
     let (source, target) = loop {
-        match open_sides(&from, &to, options) {
+        match open_sides(&from, &to, &filter, options) {
             Err(Fault::Passing(why)) if options.standby => {
                 report.show(Progress { obstacle: Some(why), ..Progress::default() });
                 std::thread::sleep(OPEN_EVERY);
@@ -147,9 +168,9 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
 }
 
 /// Returns the source and the target. Fails if the source may have a server that the mirror would leave out.
-fn open_sides(from: &Url, to: &Url, options: &Options) -> Step<(Side, Side)> {
-    let mut source = Side::open("source", from.clone(), Purpose::Reading)?;
-    let mut target = Side::open("target", to.clone(), Purpose::Writing)?;
+fn open_sides(from: &Url, to: &Url, filter: &Filter, options: &Options) -> Step<(Side, Side)> {
+    let mut source = Side::open(SOURCE, from.clone(), Purpose::Reading, filter)?;
+    let mut target = Side::open(TARGET, to.clone(), Purpose::Writing, filter)?;
     if let Err(unknown) = source.refuse_unknown_hosts() {
         // An earlier run with this URL has seen all of its hosts.
         source.survey()?;

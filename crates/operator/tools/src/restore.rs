@@ -12,6 +12,7 @@
 //!    are written last, and only where they are missing.
 //! 5. A node can lose a key that it has acknowledged, as by eviction. So each node is asked for such [`losses`] at the end.
 //! 6. Only with `--merge` may a key, a library or an index of the target take the place of the backup's.
+//! 7. The writers apply the [`Filter`] and `--dry-run`, so both hold for each source of keys.
 
 pub(crate) mod abilities;
 mod definitions;
@@ -22,9 +23,11 @@ pub(crate) mod payloads;
 mod source;
 mod writer;
 
-use crate::client::{Access, Address, Client, Login};
+use crate::client::{Access, Address, Client, Login, scanned};
+use crate::filter::Filter;
 use crate::key_reader::Found;
 use crate::members::{Primary, connect_any, missing, primaries, ranges};
+use crate::mirror::Info;
 use crate::progress::Progress;
 use crate::terminal::say_lines;
 use abilities::{Formats, Limits};
@@ -53,24 +56,31 @@ pub struct Options {
     /// Allow nodes that are not empty, keep their keys, and restore only the missing ones
     #[arg(long)]
     merge: bool,
+    /// Tell what would be written, replaced and skipped, and change nothing
+    #[arg(long)]
+    dry_run: bool,
     /// Connections to each node
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=64))]
     connections: u8,
     #[command(flatten)]
     access: Access,
+    #[command(flatten)]
+    filter: Filter,
 }
 
 /// Restores the backup. Returns a failure if something could not be written.
 pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     let login = options.access.login()?;
-    let progress = Progress::default();
+    let (filter, progress) = (options.filter.checked()?, Progress::with_lines());
     let mut files = Source::find(&options.from, &progress)?;
     if !options.replace {
         files.reverse();
     }
     let mut nodes = target_nodes(&options.to, &login)?;
-    if !options.replace && !options.merge {
-        refuse_if_used(&mut nodes)?;
+    let obstacle =
+        if options.replace || options.merge { None } else { refusal_if_used(&mut nodes, &filter)? };
+    if let Some(why) = obstacle.as_deref().filter(|_| !options.dry_run) {
+        return Err(why.into());
     }
     // Nodes of several versions may have a part of the keys.
     let mut reads_version = u16::MAX;
@@ -85,12 +95,14 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         existing,
         reads_version,
         limits: Limits::of_all(nodes.iter_mut().map(|(_, node)| node))?,
+        filter,
+        is_dry: options.dry_run,
     };
     let mut writers = Writers::start(target.clone(), options.connections);
-    let mut definitions = Definitions::new(nodes, existing, options.merge);
+    let mut definitions = Definitions::new(nodes, &target, options.merge);
     let (mut outcome, mut with_strays) = (Outcome::default(), Vec::new());
     let read = files.iter().try_for_each(|file| {
-        outcome.add_left_out(&file.left_out);
+        outcome.add_left_out(&file.left_out, &target.filter);
         let mut has_strays = false;
         let read = file.read(&progress, &mut |found| match found {
             Found::Key(entry) if file.is_stray(entry.key) => {
@@ -100,11 +112,11 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
             Found::Key(entry) => writers.write(entry),
             Found::Library(code) => definitions.load(code, &mut outcome),
             Found::Index(command) => definitions.define(command, &mut outcome),
-            Found::DamagedKey { key, reason, .. } => {
+            Found::DamagedKey { database, key, reason } if target.filter.takes(database, key) => {
                 outcome.fail(key, &reason.to_string());
                 Ok(())
             }
-            Found::Fact { .. } | Found::End => Ok(()),
+            Found::DamagedKey { .. } | Found::Fact { .. } | Found::End => Ok(()),
         });
         with_strays.extend(has_strays.then_some(file));
         read
@@ -120,6 +132,10 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     }
     if !with_strays.is_empty() {
         outcome.join(write_strays(&with_strays, target.clone(), options.connections, &progress)?);
+    }
+    if options.dry_run {
+        let failures = (!outcome.is_complete()).then(|| outcome.failures());
+        return Ok(outcome.preview.tell(obstacle.or(failures)));
     }
     outcome.losses.extend(baselines.iter().filter_map(|baseline| baseline.loss_since(&target.login)));
     say_lines(outcome.report(definitions.libraries()));
@@ -161,18 +177,40 @@ fn target_nodes(to: &[Address], login: &Login) -> Result<Vec<(Primary, Client)>,
     known.map(|primary| Client::connect(&primary.address, login).map(|client| (primary, client))).collect()
 }
 
-/// Fails if a node has keys.
-fn refuse_if_used(nodes: &mut [(Primary, Client)]) -> Result<(), Box<dyn Error>> {
+/// Returns the refusal of a target that has keys which the filter may write.
+fn refusal_if_used(
+    nodes: &mut [(Primary, Client)],
+    filter: &Filter,
+) -> Result<Option<String>, Box<dyn Error>> {
+    let written = filter.at_target();
     for (primary, client) in nodes {
         // There is a line for each database that has keys.
-        if client.text(&["INFO", "keyspace"])?.lines().any(|line| line.starts_with("db")) {
-            return Err(format!(
-                "{} has keys. With --replace the backup replaces keys of the same name; with --merge these stay, and only \
-                 missing keys are written.",
-                primary.address
-            )
-            .into());
+        let info = Info(client.text(&["INFO", "keyspace"])?);
+        for (database, _) in info.databases().filter(|(database, _)| written.takes_database(*database)) {
+            if !filter.is_active() || has_key(client, database, &written)? {
+                return Ok(Some(format!(
+                    "{} has keys{}. With --replace the backup replaces keys of the same name; with --merge these stay, and only \
+                     missing keys are written.",
+                    primary.address,
+                    if filter.is_active() { " that the filters take" } else { "" }
+                )));
+            }
         }
     }
-    Ok(())
+    Ok(None)
+}
+
+/// Returns whether a database of a node has a key that a filter takes. Leaves database 0 selected.
+fn has_key(node: &mut Client, database: u64, filter: &Filter) -> Result<bool, Box<dyn Error>> {
+    node.call(&["SELECT", &database.to_string()])?;
+    let mut cursor = b"0".to_vec();
+    let has_key = loop {
+        let reply = node.call(&[&b"SCAN"[..], &cursor, b"COUNT", b"1000"])?;
+        let names = scanned(reply, &mut cursor).ok_or("a node lists its keys in an unknown way")?;
+        let has_key = names.iter().any(|name| filter.takes(database, name));
+        if has_key || cursor == b"0" {
+            break has_key;
+        }
+    };
+    node.call(&["SELECT", "0"]).map(|_| has_key)
 }

@@ -9,6 +9,6 @@ mod stream;
 
 pub use expiries::Expiries;
 pub use feed::{Feed, Start, Wish};
-pub use replay::{Replay, Seen};
+pub use replay::{Reach, Replay, Seen};
 pub use spool::Room;
 pub use stream::Stream;

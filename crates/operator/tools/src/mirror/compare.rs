@@ -6,6 +6,7 @@ use super::definitions::Definitions;
 use super::fault::{Fault, Step};
 use super::nodes::Side;
 use crate::members::{AGREE_WITHIN, PAUSE, ranges};
+use crate::progress::Progress;
 use crate::terminal::say;
 use slot::SlotSet;
 use std::collections::BTreeSet;
@@ -21,16 +22,20 @@ pub fn run(mut source: Side, mut target: Side, options: &Options) -> Step<ExitCo
     survey_at_rest(&mut target)?;
     source.refuse_same(&target)?;
     let (mut keys, mut differences, mut missing) = (0, 0, 0);
+    let bar = Progress::with_lines().keys("Comparing", source.keys());
     let mut tell = |difference: &str| {
         differences += 1;
         if differences <= NAMED {
-            say(difference);
+            bar.suspend(|| say(difference));
         }
     };
-    let (_, changes) = Definitions::new(options.skip_indexes).compare(&mut source, &mut target)?;
+    let changes = Definitions::new(options, &target).compare(&mut source, &mut target)?.changes;
     let subjects: BTreeSet<_> =
         changes.into_iter().map(|change| (change.subject, change.is_surplus)).collect();
-    for (subject, is_surplus) in subjects {
+    // With a filter, the target is meant to have more than the source.
+    for (subject, is_surplus) in
+        subjects.into_iter().filter(|(_, is_surplus)| !is_surplus || !source.filter.is_active())
+    {
         tell(&format!(
             "the {subject} is {} in the target",
             if is_surplus { "only" } else { "missing or different" }
@@ -39,6 +44,7 @@ pub fn run(mut source: Side, mut target: Side, options: &Options) -> Step<ExitCo
     let mut sweep = Sweep::new(&source, &target, &SlotSet::full());
     while let Some(compared) = sweep.step(&mut source, &mut target, &SlotSet::full())? {
         keys += compared.len();
+        bar.set_position(keys as u64);
         for Compared { key, result } in compared {
             match result?.1 {
                 Some(MISSING) if options.allow_evictions => missing += 1,
@@ -47,6 +53,7 @@ pub fn run(mut source: Side, mut target: Side, options: &Options) -> Step<ExitCo
             }
         }
     }
+    bar.finish_and_clear();
     survey_at_rest(&mut source)?;
     survey_at_rest(&mut target)?;
     if missing > 0 && target.evicted_keys() == 0 {
@@ -63,7 +70,7 @@ pub fn run(mut source: Side, mut target: Side, options: &Options) -> Step<ExitCo
 }
 
 /// Surveys a side. Fails if slots move or have moved, because a comparison may miss their keys.
-fn survey_at_rest(side: &mut Side) -> Step {
+pub fn survey_at_rest(side: &mut Side) -> Step {
     let began = Instant::now();
     loop {
         match side.survey() {

@@ -1,11 +1,15 @@
 //! Gives the target the libraries of functions and the search indexes of the source.
 //!
 //! Both sides are asked what they have, because each shard's stream repeats these changes, and keyspace events do not tell them.
+//!
+//! With a filter, the target may have the definitions of other servers. The mirror then changes and deletes only those that it has made.
 
+use super::Options;
 use super::fault::{Fault, Step};
 use super::indexes::{self, Index};
 use super::marker::Marker;
 use super::nodes::Side;
+use crate::preview::Fate;
 use resp::Response;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,9 +25,31 @@ pub struct Change {
     command: Vec<Vec<u8>>,
 }
 
+/// How the target differs from the source.
 #[derive(Default)]
+pub struct Plan {
+    pub changes: Vec<Change>,
+    /// The subjects of the source. After [`Definitions::plan`], only those that are the mirror's to change.
+    subjects: BTreeSet<String>,
+    /// The subjects of the target.
+    found: BTreeSet<String>,
+    /// Why the changes must not be made.
+    pub refusal: Option<String>,
+}
+
+impl Plan {
+    pub fn fate(&self, change: &Change) -> Fate {
+        match change.is_surplus {
+            true => Fate::Deleted,
+            false if self.found.contains(&change.subject) => Fate::Replaced,
+            false => Fate::Written,
+        }
+    }
+}
+
 pub struct Definitions {
     skips_indexes: bool,
+    replaces: bool,
     /// The indexes that this run has made. A target may describe one in other words than it was given.
     made: BTreeMap<Name, Vec<Vec<u8>>>,
 }
@@ -42,18 +68,20 @@ fn change(subject: &str, node: usize, command: &[&[u8]]) -> Change {
 }
 
 impl Definitions {
-    pub fn new(skips_indexes: bool) -> Definitions {
-        Definitions { skips_indexes, ..Definitions::default() }
+    pub fn new(options: &Options, target: &Side) -> Definitions {
+        let skips_indexes = options.skip_indexes || !target.filter.takes_indexes();
+        Definitions { skips_indexes, replaces: options.replace, made: BTreeMap::new() }
     }
 
-    /// Returns the subjects that the source has, and the changes that the target needs.
-    pub fn compare(&self, source: &mut Side, target: &mut Side) -> Step<(BTreeSet<String>, Vec<Change>)> {
-        let (mut libraries, mut changes) = (BTreeMap::new(), Vec::new());
+    /// Returns all differences.
+    pub fn compare(&self, source: &mut Side, target: &mut Side) -> Step<Plan> {
+        let (mut libraries, mut changes, mut in_target) = (BTreeMap::new(), Vec::new(), BTreeSet::new());
         for node in source.serving() {
             libraries.extend(read_libraries(source, node)?);
         }
         for node in target.serving() {
             let found = read_libraries(target, node)?;
+            in_target.extend(found.keys().map(|name| subject("library", name)));
             for name in found.keys().filter(|name| !libraries.contains_key(*name)) {
                 let deletion = change(&subject("library", name), node, &[b"FUNCTION", b"DELETE", name]);
                 changes.push(Change { is_surplus: true, ..deletion });
@@ -70,10 +98,32 @@ impl Definitions {
         if !self.skips_indexes {
             let (wanted, found) = (read_indexes(source)?, read_indexes(target)?);
             subjects.extend(wanted.keys().map(|name| subject("index", name)));
+            in_target.extend(found.keys().map(|name| subject("index", name)));
             let are_ringslots = source.nodes().iter().chain(target.nodes()).all(|node| node.is_ringslot);
             self.compare_indexes(&wanted, &found, are_ringslots, target.serving()[0], &mut changes);
         }
-        Ok((subjects, changes))
+        Ok(Plan { changes, subjects, found: in_target, refusal: None })
+    }
+
+    /// Returns the changes that the mirror may make. `own` are the subjects that its marker names. What else only the target has is
+    /// deleted with `--replace`, unless there is a filter.
+    pub fn plan(&self, source: &mut Side, target: &mut Side, own: &BTreeSet<String>) -> Step<Plan> {
+        let (mut plan, is_filtered) = (self.compare(source, target)?, target.filter.is_active());
+        plan.changes
+            .retain(|one| !one.is_surplus || own.contains(&one.subject) || self.replaces && !is_filtered);
+        if is_filtered {
+            let Plan { changes, subjects, found, refusal } = &mut plan;
+            let is_foreign = |subject: &String| found.contains(subject) && !own.contains(subject);
+            subjects
+                .retain(|subject| !is_foreign(subject) || changes.iter().any(|one| one.subject == *subject));
+            *refusal = changes.iter().find(|one| is_foreign(&one.subject) && !self.replaces).map(|one| {
+                format!(
+                    "The target has another {}, which the mirror has not made. --replace overwrites it.",
+                    one.subject
+                )
+            });
+        }
+        Ok(plan)
     }
 
     /// One node shares these changes with its cluster. Names are freed before others take them.
@@ -130,26 +180,18 @@ impl Definitions {
         }
     }
 
-    /// Changes the target. What only the target has is deleted if the marker names it, or with `replaces`.
-    pub fn copy(
-        &mut self,
-        source: &mut Side,
-        target: &mut Side,
-        marker: &mut Marker,
-        replaces: bool,
-    ) -> Step {
+    /// Changes the target.
+    pub fn copy(&mut self, source: &mut Side, target: &mut Side, marker: &mut Marker) -> Step {
         let mut result = Ok(());
         // A change may need a later one first, as when a function has moved to another library. Or nodes have shared it already.
         for _ in 0..2 {
-            let (subjects, changes) = self.compare(source, target)?;
+            let Plan { changes, subjects, refusal, .. } = self.plan(source, target, &marker.definitions)?;
+            refusal.map_or(Ok(()), |why| Err(Fault::Fatal(why)))?;
             // The marker comes first, so that a later run knows all that this one has made.
             marker.definitions.extend(subjects.iter().cloned());
             marker.keep(target)?;
             result = Ok(());
-            for change in changes
-                .iter()
-                .filter(|one| !one.is_surplus || replaces || marker.definitions.contains(&one.subject))
-            {
+            for change in &changes {
                 result = result.and(self.apply(change, target));
             }
             if result.is_ok() {

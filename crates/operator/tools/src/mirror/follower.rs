@@ -60,6 +60,7 @@ pub struct Follower<'a> {
 impl<'a> Follower<'a> {
     pub fn new(options: &'a Options, source: Side, target: Side, room: Room, report: Report) -> Follower<'a> {
         Follower {
+            definitions: Definitions::new(options, &target),
             options,
             source,
             copier: Copier::new(target, options.allow_evictions),
@@ -67,7 +68,6 @@ impl<'a> Follower<'a> {
             shards: Vec::new(),
             sweep: None,
             flushed: SlotSet::new(),
-            definitions: Definitions::new(options.skip_indexes),
             ending: None,
             report,
             survey_at: Instant::now(),
@@ -121,12 +121,11 @@ impl<'a> Follower<'a> {
         let (source, target) = (&mut self.source, &mut self.copier.target);
         source.survey()?;
         target.survey()?;
-        source.refuse_same(target)?;
-        self.copier.marker = Marker::new(source, target, self.options)?;
-        if !self.options.allow_empty {
-            self.copier.marker.lineage.check(source, target)?;
-        }
+        self.copier.marker = Marker::checked(source, target, self.options)?;
         self.copier.marker.lineage = Lineage::of(source);
+        if source.filter.takes_database(0) && !source.filter.takes_indexes() && !self.options.skip_indexes {
+            self.report.note("Search indexes are left out, because they exist only in database 0.");
+        }
         if let Some(advice) = super::family::advice(source, target) {
             self.report.note(&advice);
         }
@@ -209,6 +208,11 @@ impl<'a> Follower<'a> {
             self.report.note(
                 "The target has got writes that the mirror has not sent. The source's writes overwrite them.",
             );
+            if target.filter.is_active() {
+                self.report.note(
+                    "If these are writes to keys that the filters leave out, start the mirror with --shared.",
+                );
+            }
         }
         if let Some(node) = changes.evicting.as_ref().filter(|_| !self.options.allow_evictions) {
             return Err(Fault::Fatal(format!(
@@ -319,8 +323,7 @@ impl<'a> Follower<'a> {
 
     fn copy_definitions(&mut self) -> Step {
         let (began, marker) = (Instant::now(), &mut self.copier.marker);
-        let copied =
-            self.definitions.copy(&mut self.source, &mut self.copier.target, marker, self.options.replace);
+        let copied = self.definitions.copy(&mut self.source, &mut self.copier.target, marker);
         self.definitions_at = Instant::now() + DEFINITIONS_EVERY.max(began.elapsed() * 10);
         copied
     }

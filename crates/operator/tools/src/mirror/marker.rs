@@ -6,24 +6,26 @@
 //! 3. A new run writes its number into the key, and closes the connections of the old one. That looks at the key before it writes
 //!    again, and stops.
 //! 4. A run that is killed leaves the key, and the switch may follow all the same. So the key has a [`Tally`], by which a later run
-//!    notices the writes of applications.
+//!    notices the writes of applications. With `--shared`, others are meant to write, so there is none.
+//! 5. The key's name and the mirrors beside it are the subject of [`territory`].
 
 use super::Options;
 use super::fault::{Fault, Step};
 use super::lineage::Lineage;
 use super::nodes::{Changes, Info, Listing, Side};
 use super::tally::{Count, Tally, Writers};
+use super::territory;
 use crate::error_codes::code;
+use crate::filter::Filter;
 use crate::pipeline::Pipeline;
 use crate::restore::payloads::now_ms;
 use resp::{Response, write_command};
 use serde::{Deserialize, Serialize};
-use slot::{Slot, SlotSet};
+use slot::SlotSet;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
-const KEY: &str = "ringslot:mirror";
 const VERSION: u32 = 1;
 pub const REMEDY: &str =
     "With --replace, the mirror overwrites its keys, and deletes those that the source does not have.";
@@ -42,7 +44,9 @@ return redis.call('SET', KEYS[1], ARGV[2])";
 pub struct Marker {
     version: u32,
     /// The hosts of the source's URL.
-    source: String,
+    pub source: String,
+    #[serde(default, skip_serializing_if = "is_all")]
+    pub filter: Filter,
     /// A later run has a higher number.
     run: u64,
     pub lineage: Lineage,
@@ -51,13 +55,21 @@ pub struct Marker {
     /// Release 0.8 writes none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     tally: Option<Tally>,
+    /// The name of the key.
+    #[serde(skip)]
+    key: String,
+    /// The keys of earlier runs with other filters, which this run deletes.
+    #[serde(skip)]
+    outdated: Vec<String>,
+    #[serde(skip)]
+    is_shared: bool,
     #[serde(skip)]
     claim: Claim,
     #[serde(skip)]
     own: OwnWrites,
     #[serde(skip)]
     replaces: bool,
-    /// Whether an earlier run has had the same source.
+    /// Whether an earlier run has had the same hosts in its URL.
     #[serde(skip)]
     pub is_resumed: bool,
     /// If the target may evict keys: how many the key's node had evicted before the key was last seen.
@@ -94,35 +106,31 @@ enum Claim {
     Shaken,
 }
 
-pub fn is_its_key(database: u64, name: &[u8]) -> bool {
-    database == 0 && name == KEY.as_bytes()
+fn is_all(filter: &Filter) -> bool {
+    !filter.is_active()
 }
 
-/// Returns the refusal of a source that has the key.
-pub fn in_source() -> Fault {
+/// Returns the refusal of a source that has a marker.
+pub fn in_source(key: &str) -> Fault {
     Fault::Fatal(format!(
         "The source is the target of another mirror, and only one direction can run at a time. Let that mirror finish. If it \
-         cannot, stop it and delete the key {KEY} in this source."
+         cannot, stop it and delete the key {key} in this source."
     ))
 }
 
-fn its_slot() -> Slot {
-    slot::slot_of(KEY.as_bytes())
-}
-
 fn call(side: &mut Side, args: &[&str]) -> Step<Response> {
-    side.ask(side.home(its_slot()), 0, args)
+    side.ask(side.home(territory::slot()), 0, args)
 }
 
-fn parse(json: &[u8]) -> Step<Marker> {
+fn parse(key: &str, json: &[u8]) -> Step<Marker> {
     let marker = serde_json::from_slice(json).ok().filter(|marker: &Marker| marker.version == VERSION);
     marker
-        .ok_or_else(|| Fault::Fatal(format!("The target has a key {KEY} that this version has not written.")))
+        .ok_or_else(|| Fault::Fatal(format!("The target has a key {key} that this version has not written.")))
 }
 
-fn read(target: &mut Side) -> Step<Option<Marker>> {
-    match call(target, &["GET", KEY])? {
-        Response::Text(json) => parse(&json).map(Some),
+pub fn read(target: &mut Side, key: &str) -> Step<Option<Marker>> {
+    match call(target, &["GET", key])? {
+        Response::Text(json) => parse(key, &json).map(Some),
         _ => Ok(None),
     }
 }
@@ -133,26 +141,47 @@ fn has_keys(target: &mut Side) -> Step<bool> {
 }
 
 impl Marker {
+    /// Returns the marker of a new run after all checks of both sides, and writes nothing.
+    pub fn checked(source: &mut Side, target: &mut Side, options: &Options) -> Step<Marker> {
+        source.refuse_same(target)?;
+        let marker = Marker::new(source, target, options)?;
+        if !options.allow_empty {
+            marker.lineage.check(source, target)?;
+        }
+        Ok(marker)
+    }
+
     /// Returns the marker of a new run, and writes nothing. Fails if the target must not be overwritten from this source.
     pub fn new(source: &mut Side, target: &mut Side, options: &Options) -> Step<Marker> {
-        if call(source, &["EXISTS", KEY])? != Response::Integer(0) {
-            return Err(in_source());
+        for key in BTreeSet::from([territory::KEY.into(), territory::key(&source.filter.at_source())]) {
+            if call(source, &["EXISTS", &key])? != Response::Integer(0) {
+                return Err(in_source(&key));
+            }
         }
-        let (name, found) = (source.url.name(), read(target)?);
+        let (name, key) = (source.url.name(), territory::key(&target.filter));
+        let found = read(target, &key)?;
+        let outdated = if found.is_none() {
+            territory::refuse_rivals(target, &name, options.replace)?
+        } else {
+            Vec::new()
+        };
         let fresh = now_ms() * 1000 + RandomState::new().hash_one(0) % 1000;
         let run = found.as_ref().map_or(fresh, |found| fresh.max(found.run.saturating_add(1)));
         let earlier = match found {
-            Some(found) if found.source == name => {
+            Some(found) if found.has_source(&name) && found.filter == target.filter => {
                 if !options.replace {
-                    found.check_writers(target, options.standby)?;
+                    found.check_writers(target, &key, options)?;
                 }
-                Marker { is_resumed: true, ..found }
+                Marker { is_resumed: found.source == name, ..found }
             }
             _ if options.replace => Marker::default(),
             Some(found) => {
                 return Err(Fault::Fatal(format!("The target is a mirror of {:?}. {REMEDY}", found.source)));
             }
-            None if has_keys(target)? => return Err(Fault::Fatal(format!("The target has keys. {REMEDY}"))),
+            None if has_keys(target)? => {
+                let which = if target.filter.is_active() { " that the filters take" } else { "" };
+                return Err(Fault::Fatal(format!("The target has keys{which}. {REMEDY}")));
+            }
             None => Marker::default(),
         };
         let own = OwnWrites { blind_surveys: UNSURE_SURVEYS, ..OwnWrites::default() };
@@ -160,28 +189,39 @@ impl Marker {
         Ok(Marker {
             version: VERSION,
             source: name,
+            filter: target.filter.clone(),
+            key,
+            outdated,
+            is_shared: options.shared,
             run,
             tally: None,
             own,
-            replaces: options.replace,
+            replaces: options.replace || options.shared,
             evicted_keys,
             ..earlier
         })
     }
 
+    /// Returns whether the key was written for a source of this name. A URL may gain and lose hosts, as long as one stays.
+    pub fn has_source(&self, name: &str) -> bool {
+        let [(ours, our_set), (theirs, their_set)] =
+            [&self.source, name].map(|name| name.split_once('/').unwrap_or((name, "")));
+        our_set == their_set && ours.split(',').any(|host| theirs.split(',').any(|other| other == host))
+    }
+
     /// Rule 4. Nobody watches a standby, so it goes on unless there is a sign of other writers.
-    fn check_writers(&self, target: &mut Side, is_standby: bool) -> Step {
+    fn check_writers(&self, target: &mut Side, key: &str, options: &Options) -> Step {
         let counts = Count::of(target.nodes(), &SlotSet::new());
         let finding = match self.tally.as_ref().map_or(Writers::Unknown, |tally| tally.writers(&counts)) {
             Writers::Others => "Other clients have written to the target since an earlier run of the mirror",
-            Writers::Unknown if !is_standby => {
+            Writers::Unknown if !options.standby => {
                 "The mirror cannot tell whether other clients have written to the target since its earlier run"
             }
             _ => return Ok(()),
         };
         match has_keys(target)? {
             true => Err(Fault::Fatal(format!(
-                "{finding}. If applications use the target, delete the key {KEY} there, and do not start the mirror again. {REMEDY}"
+                "{finding}. If applications use the target, delete the key {key} there, and do not start the mirror again. {REMEDY}"
             ))),
             false => Ok(()),
         }
@@ -214,8 +254,11 @@ impl Marker {
 
     /// Takes a survey of the target. `had_trouble` says that some commands before it may not have arrived yet.
     pub fn handle_survey(&mut self, target: &mut Side, changes: &Changes, had_trouble: bool) {
-        if self.claim == Claim::Held && changes.lost.contains(its_slot()) {
+        if self.claim == Claim::Held && changes.lost.contains(territory::slot()) {
             self.claim = Claim::Shaken;
+        }
+        if self.is_shared {
+            return;
         }
         let own = &mut self.own;
         let counts = Count::of(target.nodes(), &changes.lost);
@@ -239,7 +282,7 @@ impl Marker {
 
     /// Lets the key allow so many more writes. If that fails, the target is in trouble, and so gets none.
     pub fn announce(&mut self, target: &mut Side, writes: u64) {
-        if writes == 0 || target.trouble().is_some() {
+        if writes == 0 || self.is_shared || target.trouble().is_some() {
             return;
         }
         let before = self.own.sent;
@@ -256,7 +299,7 @@ impl Marker {
     /// Takes back what the key allows beyond the writes that were sent, once these have paused.
     pub fn settle(&mut self, target: &mut Side) -> Step {
         let own = &mut self.own;
-        if own.allowed > own.sent && own.last_at.is_none_or(|at| at.elapsed() >= PAUSE) {
+        if !self.is_shared && own.allowed > own.sent && own.last_at.is_none_or(|at| at.elapsed() >= PAUSE) {
             own.allowed = own.sent;
             self.store(target)?;
         }
@@ -265,62 +308,70 @@ impl Marker {
 
     /// Brings the key up to date. Fails if the target does not belong to this run any more.
     pub fn keep(&mut self, target: &mut Side) -> Step {
-        let (found, tally) = (read(target)?, self.own.survey.allowing(self.own.allowed));
+        let (found, tally) = (read(target, &self.key)?, self.own.survey.allowing(self.own.allowed));
         let is_current = found.is_some_and(|found| {
             found.run == self.run
                 && found.lineage.primaries == self.lineage.primaries
                 && found.definitions == self.definitions
-                && found.tally.is_some_and(|stored| stored.has_come_to(&tally))
+                && (self.is_shared || found.tally.is_some_and(|stored| stored.has_come_to(&tally)))
         });
         if !is_current {
             self.store(target)?;
         }
         self.claim = Claim::Held;
+        while let Some(key) = self.outdated.last().cloned() {
+            self.announce(target, 1);
+            call(target, &["DEL", &key])?;
+            self.outdated.pop();
+        }
         if let Some(evicted_keys) = &mut self.evicted_keys {
-            *evicted_keys = target.nodes()[target.home(its_slot())].info.number("evicted_keys");
+            *evicted_keys = target.nodes()[target.home(territory::slot())].info.number("evicted_keys");
         }
         target.close_other_writers()
     }
 
     /// Writes the key, unless another run or an operator changes it first.
     fn store(&mut self, target: &mut Side) -> Step {
-        let (home, mut reply) = (target.home(its_slot()), Response::Null);
-        call(target, &["WATCH", KEY])?;
+        let (home, mut reply) = (target.home(territory::slot()), Response::Null);
+        call(target, &["WATCH", &self.key])?;
         let old = self.read_own(target).inspect_err(|_| drop(call(target, &["UNWATCH"])))?;
         // This write counts, too.
         (self.own.sent, self.own.allowed) =
             (self.own.sent.saturating_add(1), self.own.allowed.saturating_add(1));
-        self.tally = Some(self.own.survey.allowing(self.own.allowed));
+        self.tally = (!self.is_shared).then(|| self.own.survey.allowing(self.own.allowed));
         let (json, mut pipeline) =
             (serde_json::to_string(self).expect("a marker is plain data"), Pipeline::default());
         pipeline.begin(home, 0);
-        write_command(pipeline.push(home, 0, ()), ["SET", KEY, &json]);
+        write_command(pipeline.push(home, 0, ()), ["SET", &self.key, &json]);
         pipeline.run(target, |(), answer| reply = answer);
         match reply {
             Response::Error(error) if matches!(code(&error), "EXECABORT" | "OOM") => {
-                call(target, &["EVAL", SET_IF_EQUAL, "1", KEY, &old, &json]).map(drop)
+                call(target, &["EVAL", SET_IF_EQUAL, "1", &self.key, &old, &json]).map(drop)
             }
-            Response::Error(error) => Err(Fault::of_reply(format!("Cannot write the key {KEY}"), &error)),
+            Response::Error(error) => {
+                Err(Fault::of_reply(format!("Cannot write the key {}", self.key), &error))
+            }
             _ => Ok(()),
         }
     }
 
     /// Returns the value of the key, which is empty if there is none. Fails if this run must not replace it.
     fn read_own(&self, target: &mut Side) -> Step<String> {
-        let Response::Text(json) = call(target, &["GET", KEY])? else {
-            let has_keys = target.nodes()[target.home(its_slot())].keys > 0;
+        let Response::Text(json) = call(target, &["GET", &self.key])? else {
+            let has_keys = target.nodes()[target.home(territory::slot())].keys > 0;
             let is_missed = self.claim == Claim::Held || self.claim == Claim::Shaken && has_keys;
             return match is_missed && !self.may_be_evicted(target)? {
                 true => Err(Fault::Fatal(format!(
-                    "The key {KEY} was deleted or evicted, or the target is another server. So the mirror stops."
+                    "The key {} was deleted or evicted, or the target is another server. So the mirror stops.",
+                    self.key
                 ))),
                 false => Ok(String::new()),
             };
         };
-        let found = parse(&json)?;
+        let found = parse(&self.key, &json)?;
         let is_taken = match self.claim {
             Claim::Held => found.run != self.run,
-            Claim::Shaken => found.run > self.run || found.source != self.source,
+            Claim::Shaken => found.run > self.run || !found.has_source(&self.source),
             Claim::Unwritten => found.run > self.run,
         };
         match is_taken {
@@ -342,7 +393,7 @@ impl Marker {
     pub fn remove(&mut self, target: &mut Side) -> Step {
         self.claim = Claim::Unwritten;
         self.own.sent = self.own.sent.saturating_add(1);
-        call(target, &["DEL", KEY])?;
+        call(target, &["DEL", &self.key])?;
         target.await_replicas()
     }
 }
@@ -353,13 +404,14 @@ mod tests {
 
     const VERSION_1: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[{"run_id":"r","replication_id":"i","slots":"0-16383"}]},"definitions":["library l"]}"#;
     const WITH_TALLY: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[]},"definitions":[],"tally":{"writes":{"r":20},"keys":9,"allowed":3,"is_exceeded":false}}"#;
+    const WITH_FILTER: &str = r#"{"version":1,"source":"a:6379","filter":{"databases":[5],"matches":["a:*"],"excludes":["a:beat"],"to_database":2},"run":7,"lineage":{"primaries":[]},"definitions":[]}"#;
 
     #[test]
     fn version_1_is_read_whole_and_a_later_one_is_refused() {
-        for sample in [VERSION_1, WITH_TALLY] {
-            let marker = parse(sample.as_bytes()).expect("the sample is valid");
+        for sample in [VERSION_1, WITH_TALLY, WITH_FILTER] {
+            let marker = parse("k", sample.as_bytes()).expect("the sample is valid");
             assert_eq!(serde_json::to_string(&marker).ok().as_deref(), Some(sample));
         }
-        assert!(parse(VERSION_1.replace(":1,", ":2,").as_bytes()).is_err());
+        assert!(parse("k", VERSION_1.replace(":1,", ":2,").as_bytes()).is_err());
     }
 }

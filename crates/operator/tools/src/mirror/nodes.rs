@@ -8,5 +8,5 @@ mod url;
 
 pub use info::Info;
 pub use listing::Listing;
-pub use side::{Changes, Node, Purpose, Side};
+pub use side::{Changes, Node, Purpose, SOURCE, Side, TARGET};
 pub use url::Url;

@@ -6,7 +6,7 @@
 //!          '------PSYNC is refused--> events --the feed ends: all slots are stale--> connecting
 //! ```
 
-use super::changes::{Feed, Replay, Room, Seen, Start, Stream, Wish};
+use super::changes::{Feed, Reach, Replay, Room, Seen, Start, Stream, Wish};
 use super::copy::{Copier, Load};
 use super::fault::{Fault, Step};
 use super::nodes::{Node, Side};
@@ -299,7 +299,7 @@ impl Shard {
             expiries: &mut copier.expiries,
             marker: &mut copier.marker,
             allows_evictions: copier.allows_evictions,
-            slots: &self.slots,
+            reach: Reach { slots: &self.slots, filter: &copier.filter },
             since: self.reached.map(|mark| mark.at),
             since_ms: self.reached.map_or(0, |mark| mark.source_time_ms.saturating_sub(CLOCK_SLACK_MS)),
             is_from_ringslot: self.is_ringslot,

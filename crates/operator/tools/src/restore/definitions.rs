@@ -1,13 +1,16 @@
 //! Writes libraries of functions to all nodes, and the definitions of indexes to one, which shares them.
 //!
 //! Each file of a cluster has the same definitions. A name that is taken in the target is no loss if its definition is equal.
+//! A filter chooses keys, so with one the target keeps all its definitions, and gets only those that it lacks.
 
 use super::outcome::Outcome;
 use super::payloads::Existing;
+use super::writer::Target;
 use crate::client::Client;
 use crate::key_reader::library_name;
 use crate::members::Primary;
 use crate::mirror::indexes;
+use crate::preview::Fate;
 use crate::terminal::printable;
 use resp::Response;
 use state::searches::Catalog;
@@ -24,13 +27,23 @@ pub struct Definitions {
     existing: Existing,
     /// Whether the user wants the target's definitions to stay.
     merges: bool,
+    takes_indexes: bool,
+    is_dry: bool,
     /// What was written last, by kind and name.
     written: BTreeMap<(&'static str, Vec<u8>), Vec<u8>>,
 }
 
 impl Definitions {
-    pub fn new(nodes: Vec<(Primary, Client)>, existing: Existing, merges: bool) -> Definitions {
-        Definitions { nodes, existing, merges, written: BTreeMap::new() }
+    pub fn new(nodes: Vec<(Primary, Client)>, target: &Target, merges: bool) -> Definitions {
+        let is_filtered = target.filter.is_active();
+        Definitions {
+            nodes,
+            existing: if is_filtered { Existing::Kept } else { target.existing },
+            merges: merges || is_filtered,
+            takes_indexes: target.filter.takes_indexes(),
+            is_dry: target.is_dry,
+            written: BTreeMap::new(),
+        }
     }
 
     /// Returns how many libraries the files have had.
@@ -42,6 +55,11 @@ impl Definitions {
     pub fn load(&mut self, code: &[u8], outcome: &mut Outcome) -> Result<(), Box<dyn Error>> {
         let name = library_name(code);
         if !self.is_due(LIBRARY, name, code) {
+            return Ok(());
+        }
+        if self.is_dry {
+            let found = self.nodes[0].1.try_call(&[&b"FUNCTION"[..], b"LIST", b"LIBRARYNAME", name])?;
+            self.foresee((LIBRARY, name), has_text(&found, name), outcome);
             return Ok(());
         }
         let mut command = vec![&b"FUNCTION"[..], b"LOAD"];
@@ -65,7 +83,16 @@ impl Definitions {
         let mut command: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
         let (is_index, replaces) = (command[0] == b"FT.CREATE", self.existing == Existing::Replaced);
         let (kind, name) = (if is_index { "index" } else { "alias" }, command[1]);
+        if !self.takes_indexes {
+            outcome.preview.note_definition(Fate::Filtered, format!("{kind} {}", printable(name)));
+            return Ok(());
+        }
         if !self.is_due(kind, name, stored) {
+            return Ok(());
+        }
+        if self.is_dry {
+            let found = self.nodes[0].1.try_call(&[b"FT.INFO", name])?;
+            self.foresee((kind, name), !matches!(found, Response::Error(_)), outcome);
             return Ok(());
         }
         if !is_index && !replaces {
@@ -90,6 +117,16 @@ impl Definitions {
             }
         }
         Ok(())
+    }
+
+    /// Notes what a real run would do with a definition. `is_taken` tells that the target has one of that name.
+    fn foresee(&self, (kind, name): (&str, &[u8]), is_taken: bool, outcome: &mut Outcome) {
+        let fate = match self.existing {
+            _ if !is_taken => Fate::Written,
+            Existing::Replaced => Fate::Replaced,
+            Existing::Kept => Fate::Kept,
+        };
+        outcome.preview.note_definition(fate, format!("{kind} {}", printable(name)));
     }
 
     /// Returns whether a definition is to be written. As with keys, the first one counts, or with `--replace` the last one.

@@ -1,5 +1,7 @@
 //! What has become of the keys, and the report on it.
 
+use crate::filter::Filter;
+use crate::preview::{Fate, Preview};
 use crate::terminal::{printable, printable_message};
 use rdb::file::LeftOut;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +15,8 @@ pub struct Outcome {
     pub restored: u64,
     pub existing: u64,
     pub expired: u64,
+    /// The keys that the filters leave out, and in a dry run all others.
+    pub preview: Preview,
     /// The libraries, indexes and aliases that the target has in another form, and keeps.
     pub kept_definitions: BTreeSet<String>,
     /// Why the target may lack data, although no key has failed.
@@ -31,8 +35,8 @@ impl Outcome {
         }
     }
 
-    /// Notes what was left out of a file.
-    pub fn add_left_out(&mut self, left_out: &LeftOut) {
+    /// Notes what was left out of a file. Only the first of its keys have names, so the others count whatever the filter is.
+    pub fn add_left_out(&mut self, left_out: &LeftOut, filter: &Filter) {
         for id in left_out.module_data() {
             self.losses.insert(format!(
                 "the data of the module '{id}' that belongs to no key, such as indexes, is left out."
@@ -41,12 +45,14 @@ impl Outcome {
         if left_out.metadata() > 0 {
             self.losses.insert("the data that modules have attached to keys is left out.".into());
         }
-        if left_out.keys() > 0 {
+        let (taken, others): (Vec<_>, Vec<_>) =
+            left_out.first().iter().partition(|one| filter.takes(one.database, one.key.as_bytes()));
+        others.iter().for_each(|one| self.preview.note_key(Fate::Filtered, one.database, one.key.as_bytes()));
+        if left_out.keys() > others.len() as u64 {
             let (count, names) = self.failed.entry("no Ringslot node has such values".into()).or_default();
-            *count += left_out.keys();
+            *count += left_out.keys() - others.len() as u64;
             names.extend(
-                left_out
-                    .first()
+                taken
                     .iter()
                     .map(|left_out| format!("{} ({})", printable(left_out.key.as_bytes()), left_out.lack)),
             );
@@ -58,6 +64,7 @@ impl Outcome {
         self.restored += other.restored;
         self.existing += other.existing;
         self.expired += other.expired;
+        self.preview.join(other.preview);
         self.losses.extend(other.losses);
         for (error, (more, more_names)) in other.failed {
             let (count, names) = self.failed.entry(error).or_default();
@@ -84,6 +91,15 @@ impl Outcome {
         if self.expired > 0 {
             text += &format!("Keys that have expired since the backup: {}.\n", self.expired);
         }
+        if let filtered @ 1.. = self.preview.count(Fate::Filtered) {
+            text += &format!("Keys that the filters have left out: {filtered}.\n");
+        }
+        text + &self.failures()
+    }
+
+    /// Returns a line for each reason why the target lacks something.
+    pub fn failures(&self) -> String {
+        let mut text = String::new();
         for (error, (count, names)) in &self.failed {
             let more = if *count > names.len() as u64 { ", ..." } else { "" };
             text += &format!("NOT restored: {count}, because of: {error}\n    {}{more}\n", names.join(", "));

@@ -13,8 +13,10 @@ use super::large::{Failure, Large, Written};
 use super::outcome::Outcome;
 use super::payloads::{Existing, Payloads, now_ms};
 use crate::client::{Address, Client, Login};
+use crate::filter::Filter;
 use crate::members::Primary;
 use crate::pipeline::{Nodes, Pipeline};
+use crate::preview::Fate;
 use rdb::file::Entry;
 use resp::{Response, write_command};
 use slot::{SLOT_COUNT, Slot};
@@ -50,6 +52,9 @@ pub struct Target {
     /// The version of values that they read.
     pub reads_version: u16,
     pub limits: Limits,
+    pub filter: Filter,
+    /// Whether the nodes are only asked which keys they have.
+    pub is_dry: bool,
 }
 
 /// A key, as the command that writes it.
@@ -104,9 +109,15 @@ impl Writers {
         Writers { payloads: Payloads::new(target.reads_version), target, lanes, outcome: Outcome::default() }
     }
 
-    /// Writes a key, soon. Fails if a thread has ended.
-    pub fn write(&mut self, entry: Entry<'_>) -> Result<(), Box<dyn Error>> {
+    /// Writes a key soon, if the filter takes it. Fails if a thread has ended.
+    pub fn write(&mut self, mut entry: Entry<'_>) -> Result<(), Box<dyn Error>> {
+        if !self.target.filter.takes(entry.database, entry.key) {
+            self.outcome.preview.note_key(Fate::Filtered, entry.database, entry.key);
+            return Ok(());
+        }
+        entry.database = self.target.filter.target_database(entry.database);
         if entry.expiry.is_some_and(|at| at <= now_ms()) {
+            self.outcome.preview.note_key(Fate::Expired, entry.database, entry.key);
             self.outcome.expired += 1;
             return Ok(());
         }
@@ -137,7 +148,12 @@ impl Writers {
 
     /// Returns the commands that write a key, or `None` if they would be too long for the target.
     fn item(&mut self, slot: Slot, entry: &Entry<'_>) -> Option<Item> {
-        let Target { limits, existing, .. } = *self.target;
+        let Target { limits, existing, is_dry, .. } = *self.target;
+        if is_dry {
+            let mut command = Vec::new();
+            write_command(&mut command, [&b"EXISTS"[..], entry.key]);
+            return Some(Item { slot, key: entry.key.to_vec(), command, for_valkey: None });
+        }
         let command = self.payloads.command(entry, false, limits, existing)?;
         let for_valkey = match self.payloads.differs_for_valkey(entry) {
             true => Some(self.payloads.command(entry, true, limits, existing)?),
@@ -244,7 +260,7 @@ impl Writer {
             }
             for ((node, asks, item), reply) in self.send(database, std::mem::take(&mut left))? {
                 let Response::Error(error) = reply else {
-                    self.outcome.restored += 1;
+                    self.handle_success(database, &item.key, &reply);
                     continue;
                 };
                 match self.after_error(node, error)? {
@@ -263,6 +279,16 @@ impl Writer {
             }
         }
         Ok(())
+    }
+
+    fn handle_success(&mut self, database: u64, key: &[u8], reply: &Response) {
+        let fate = match (reply, self.target.existing) {
+            _ if !self.target.is_dry => return self.outcome.restored += 1,
+            (Response::Integer(0), _) => Fate::Written,
+            (_, Existing::Replaced) => Fate::Replaced,
+            (_, Existing::Kept) => Fate::Kept,
+        };
+        self.outcome.preview.note_key(fate, database, key);
     }
 
     /// Writes a large value. While its slot moves, no node has both the key and its draft, so the value waits for the end.

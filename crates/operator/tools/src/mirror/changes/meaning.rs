@@ -163,14 +163,14 @@ impl<'a> Write<'a> {
             || matches!(self.row.name, "setex" | "psetex")
     }
 
-    /// Returns the key that the command makes in another database.
-    pub fn other_database(self) -> Option<Key> {
+    /// Returns the database and the name of the key that the command makes in another database.
+    pub fn other_database(self) -> Option<(u64, &'a [u8])> {
         let (name, database) = match self.row.name {
             "move" => (1, 2),
             "copy" => (2, self.option(3, &["DB"])? + 1),
             _ => return None,
         };
-        Some(Key::new(number(self.args.try_get(database))?, self.args.get(name)))
+        Some((number(self.args.try_get(database))?, self.args.get(name)))
     }
 
     /// Returns whether the command has the same effect on the target, given equal values of its keys.

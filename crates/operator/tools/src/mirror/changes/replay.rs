@@ -5,14 +5,17 @@
 //! 2. Before a command on a key that [may expire](super::expiries) or be evicted, PTTL shows whether the target still has the key.
 //! 3. The commands of a transaction stay in one as long as the target can run them together.
 //! 4. An element that moves between two keys which cannot be in one command is taken and added by two. So no queue is dumped.
+//! 5. A key that the filter leaves out is skipped. So a command with keys on both sides of the filter is divided, or answered by dumps.
 
 use super::expiries::{Expiries, Part};
 use super::meaning::{self, Meaning, Transfer, Write};
 use super::stream::Commands;
+use crate::filter::Filter;
 use crate::mirror::fault::{Fault, Step};
 use crate::mirror::key::Key;
-use crate::mirror::marker::{self, Marker};
+use crate::mirror::marker::Marker;
 use crate::mirror::nodes::{Listing, Side};
+use crate::mirror::territory;
 use crate::mirror::tracker::{Tracker, Verdict};
 use crate::pipeline::Pipeline;
 use crate::terminal::printable;
@@ -32,12 +35,25 @@ pub struct Replay<'a> {
     pub expiries: &'a mut Expiries,
     pub marker: &'a mut Marker,
     pub allows_evictions: bool,
-    /// The slots of the stream's primary. Writes to other slots are the steps of a migration.
-    pub slots: &'a SlotSet,
+    pub reach: Reach<'a>,
     /// A time before the first command has run at the source, by our clock and by the source's.
     pub since: Option<Instant>,
     pub since_ms: u64,
     pub is_from_ringslot: bool,
+}
+
+/// The keys whose writes count.
+#[derive(Clone, Copy)]
+pub struct Reach<'a> {
+    /// The slots of the stream's primary. Writes to other slots are the steps of a migration.
+    pub slots: &'a SlotSet,
+    pub filter: &'a Filter,
+}
+
+impl Reach<'_> {
+    fn takes(self, database: u64, name: &[u8]) -> bool {
+        territory::takes(self.filter, database, name)
+    }
 }
 
 /// What a batch has had.
@@ -125,14 +141,13 @@ impl Replay<'_> {
     /// Makes the keys of keyspace events due.
     pub fn events(self, events: &Commands) -> Seen {
         let mut seen = Seen::default();
-        for (key, is_deletion) in
-            (0..events.count()).filter_map(|index| meaning::of_event(events.args(index)))
-        {
+        let events = (0..events.count()).filter_map(|index| meaning::of_event(events.args(index)));
+        for (key, is_deletion) in events.filter(|(key, _)| self.reach.takes(key.database, &key.name)) {
             seen.writes += 1;
             if self.shows_writer(&key.name, is_deletion) {
                 seen.written.get_or_insert_with(|| key.clone());
             }
-            doubt(self.tracker, self.slots, key);
+            doubt(self.tracker, self.reach, key);
         }
         seen
     }
@@ -147,9 +162,10 @@ impl Replay<'_> {
             let args = commands.args(index);
             match meaning::of_command(args) {
                 Meaning::Write(write) => {
+                    let Some((its_database, name)) = self.taken_key(write, *database) else { continue };
                     seen.writes += 1;
-                    if seen.written.is_none() && self.shows_writer(args.get(1), write.is_deletion()) {
-                        write.for_each_key(|name, _| seen.written = Some(Key::new(*database, name)));
+                    if seen.written.is_none() && self.shows_writer(name, write.is_deletion()) {
+                        seen.written = Some(Key::new(its_database, name));
                     }
                     let sent =
                         Sent { write, database: *database, offset: commands.offset(index), half: None };
@@ -164,11 +180,15 @@ impl Replay<'_> {
                     seen.has_flush = true;
                 }
                 Meaning::Slots(mut slots) => {
-                    slots.intersect_with(self.slots);
+                    slots.intersect_with(self.reach.slots);
                     self.tracker.doubt_slots(&slots);
                 }
                 Meaning::Definitions => seen.has_definitions = true,
                 Meaning::Nothing => {}
+                // The commands of modules begin with their key.
+                Meaning::Unknown
+                    if args.get(0).contains(&b'.')
+                        && args.try_get(1).is_some_and(|name| !self.reach.takes(*database, name)) => {}
                 Meaning::Unknown => {
                     let key = Key::new(*database, args.try_get(1).unwrap_or_default());
                     let name = printable(args.get(0));
@@ -182,6 +202,19 @@ impl Replay<'_> {
         Ok(seen)
     }
 
+    /// Returns the database and the name of a key that a write may change, and that the filter takes.
+    fn taken_key<'c>(&self, write: Write<'c>, database: u64) -> Option<(u64, &'c [u8])> {
+        let mut taken = write.other_database().filter(|&(database, name)| self.reach.takes(database, name));
+        // PFCOUNT changes a key that it only claims to read.
+        let (mut first, mut changes_any) = (None, false);
+        write.for_each_key(|name, is_changed| {
+            let key = self.reach.takes(database, name).then_some((database, name));
+            (first, changes_any) = (first.or(key), changes_any || is_changed);
+            taken = taken.or(key.filter(|_| is_changed));
+        });
+        if changes_any { taken } else { taken.or(first) }
+    }
+
     /// Returns whether a change must have come from a client, and not from expiry.
     fn shows_writer(&self, name: &[u8], is_deletion: bool) -> bool {
         !is_deletion || !self.expiries.may_expire_after(name, Part::Key, 0)
@@ -189,12 +222,12 @@ impl Replay<'_> {
 
     /// Replays FLUSHDB or FLUSHALL key by key, because the target's nodes also have the keys of other shards and of later dumps.
     fn flush(&mut self, database: Option<u64>, offset: u64) {
-        let mut listing = Listing::new(self.target, self.slots).of_database(database);
+        let mut listing = Listing::new(self.target, self.reach.slots).of_database(database);
         while let Some(page) = listing.next_page(self.target).transpose() {
-            let Ok(keys) = page else { return self.tracker.doubt_slots(self.slots) };
+            let Ok(keys) = page else { return self.tracker.doubt_slots(self.reach.slots) };
             self.marker.look_for_other_writers(self.target);
             if self.marker.puts_off_deletions() {
-                return self.tracker.doubt_slots(self.slots);
+                return self.tracker.doubt_slots(self.reach.slots);
             }
             let mut outgoing = Outgoing::default();
             keys.iter()
@@ -224,12 +257,12 @@ impl Replay<'_> {
     /// Returns the verdict for a key, and its place in the target.
     fn judge(&self, database: u64, name: &[u8], offset: u64) -> (Verdict, Place) {
         let slot = slot::slot_of(name);
-        let verdict = match self.slots.contains(slot) {
+        let verdict = match self.reach.slots.contains(slot) && self.reach.takes(database, name) {
             false => Verdict::Skip,
-            true if marker::is_its_key(database, name) => Verdict::Dump,
+            true if territory::is_main_marker(database, name) => Verdict::Dump,
             true => self.tracker.verdict(slot, database, name, offset),
         };
-        let node = self.target.home(slot);
+        let (node, database) = (self.target.home(slot), self.target.database(database));
         (verdict, Place { node, database, slot: (!self.target.nodes()[node].crosses_slots).then_some(slot) })
     }
 
@@ -258,7 +291,7 @@ impl Replay<'_> {
             }
             _ => match write.transfer() {
                 Some(transfer) => self.plan_transfer(sent, transfer, outgoing),
-                None => doubt_results(self.tracker, self.slots, sent),
+                None => doubt_results(self.tracker, self.reach, sent),
             },
         }
     }
@@ -278,7 +311,7 @@ impl Replay<'_> {
         match member.or(popped.as_deref()) {
             Some(element) => drop(self.plan_half(adding, &[add, to, element], outgoing)),
             None if verdict == Verdict::Skip => {}
-            None => doubt_results(self.tracker, self.slots, adding),
+            None => doubt_results(self.tracker, self.reach, adding),
         }
     }
 
@@ -292,7 +325,7 @@ impl Replay<'_> {
                 return true;
             }
             (Verdict::Skip, _) => {}
-            _ => doubt_results(self.tracker, self.slots, sent),
+            _ => doubt_results(self.tracker, self.reach, sent),
         }
         false
     }
@@ -352,7 +385,7 @@ impl Replay<'_> {
 
     /// Sends the commands, and judges their replies. Returns the reply to the last write, if that is a text and not in doubt.
     fn send(&mut self, outgoing: Outgoing<'_>) -> Option<Vec<u8>> {
-        let Replay { target, tracker, expiries, marker, slots, since, since_ms, .. } = self;
+        let Replay { target, tracker, expiries, marker, reach, since, since_ms, .. } = self;
         marker.announce(target, outgoing.writes);
         let mut last = None;
         // The shortest time to live among the keys of the next write.
@@ -385,7 +418,7 @@ impl Replay<'_> {
                     });
                 }
                 if is_in_doubt {
-                    doubt_results(tracker, slots, sent);
+                    doubt_results(tracker, *reach, sent);
                     has_doubts = true;
                 }
                 last = match reply {
@@ -404,17 +437,20 @@ fn is_too_late(write: Write<'_>, since: Option<Instant>) -> bool {
 }
 
 /// Makes the keys due that a write may have changed.
-fn doubt_results(tracker: &mut Tracker, slots: &SlotSet, sent: Sent<'_>) {
+fn doubt_results(tracker: &mut Tracker, reach: Reach<'_>, sent: Sent<'_>) {
     sent.for_each_key(|name, is_changed| {
         if is_changed {
-            doubt(tracker, slots, Key::new(sent.database, name));
+            doubt(tracker, reach, Key::new(sent.database, name));
         }
     });
-    sent.write.other_database().into_iter().for_each(|key| doubt(tracker, slots, key));
+    sent.write
+        .other_database()
+        .into_iter()
+        .for_each(|(database, name)| doubt(tracker, reach, Key::new(database, name)));
 }
 
-fn doubt(tracker: &mut Tracker, slots: &SlotSet, key: Key) {
-    if slots.contains(key.slot()) {
+fn doubt(tracker: &mut Tracker, reach: Reach<'_>, key: Key) {
+    if reach.slots.contains(key.slot()) && reach.takes(key.database, &key.name) {
         tracker.doubt_key(key);
     }
 }

@@ -4,15 +4,19 @@ use super::crowding::Crowding;
 use super::dumps::{self, Dump};
 use super::equality::has_only_expired_fields;
 use crate::error_codes::{LOST, code};
+use crate::filter::Filter;
 use crate::mirror::changes::Expiries;
 use crate::mirror::fault::{Fault, Step};
 use crate::mirror::key::Key;
 use crate::mirror::marker::{self, Marker};
 use crate::mirror::nodes::Side;
+use crate::mirror::territory;
 use crate::mirror::tracker::Tracker;
 use crate::pipeline::Pipeline;
 use crate::restore::large::{EVICTED, Failure, Large, Written};
 use crate::restore::payloads::{Existing, Payloads, now_ms};
+use crate::terminal::quoted;
+use rdb::Value;
 use rdb::file::{Entry, Usage};
 use resp::{Response, write_command};
 use std::collections::BTreeMap;
@@ -37,6 +41,7 @@ const RETRY_MS: u64 = 50;
 /// The target, and what is known about its keys.
 pub struct Copier {
     pub target: Side,
+    pub filter: Filter,
     pub tracker: Tracker,
     pub expiries: Expiries,
     pub marker: Marker,
@@ -56,6 +61,7 @@ pub struct Copier {
 impl Copier {
     pub fn new(target: Side, allows_evictions: bool) -> Copier {
         Copier {
+            filter: target.filter.clone(),
             target,
             tracker: Tracker::new(TRACKED_BYTES),
             expiries: Expiries::default(),
@@ -130,10 +136,11 @@ impl Copier {
 
     /// Does the same for a key of a snapshot.
     pub fn write(&mut self, entry: Entry<'_>) -> Step {
-        if marker::is_its_key(entry.database, entry.key) {
-            return Err(marker::in_source());
+        if territory::is_main_marker(entry.database, entry.key) {
+            return Err(marker::in_source(territory::KEY));
         }
         let key = Key::new(entry.database, entry.key);
+        self.refuse_split_rule(&key, &entry.value)?;
         self.expiries.note_value(entry.key, &entry.value, entry.expiry);
         if has_only_expired_fields(&entry.value, now_ms()) {
             return self.delete(key);
@@ -153,9 +160,24 @@ impl Copier {
         }
     }
 
+    /// Fails if a compaction rule ties a time series to one that the filter leaves out. The stream has no command for what a rule
+    /// writes, so the target would miss samples, or add them to a series that is not the mirror's.
+    fn refuse_split_rule(&self, key: &Key, value: &Value) -> Step {
+        let Value::Extension(value) = value else { return Ok(()) };
+        let Some(series) = value.downcast::<timeseries::Series>() else { return Ok(()) };
+        let mut tied =
+            series.source().into_iter().chain(series.rules().iter().map(|rule| &*rule.destination));
+        tied.find(|name| !self.target.takes(key.database, name)).map_or(Ok(()), |other| {
+            Err(Fault::Fatal(format!(
+                "Cannot carry {key}: a compaction rule ties it to {}, which the filters leave out. Take both series or neither.",
+                quoted(other)
+            )))
+        })
+    }
+
     /// Does the same for a key that the source does not have.
     pub fn delete(&mut self, key: Key) -> Step {
-        if marker::is_its_key(key.database, &key.name) {
+        if territory::is_marker(key.database, &key.name) {
             return Ok(());
         }
         if self.marker.puts_off_deletions() {
@@ -173,7 +195,9 @@ impl Copier {
     }
 
     fn push(&mut self, key: Key, command: &[u8]) -> Step {
-        self.pipeline.push(self.target.home(key.slot()), key.database, key).extend_from_slice(command);
+        self.pipeline
+            .push(self.target.home(key.slot()), self.target.database(key.database), key)
+            .extend_from_slice(command);
         self.unsent_bytes += command.len();
         self.unsent_keys += 1;
         match self.unsent_bytes >= BATCH {
@@ -196,19 +220,20 @@ impl Copier {
     }
 
     fn write_large(&mut self, node: usize, key: Key, large: &Large) -> Step {
+        let database = self.target.database(key.database);
         // The pipeline finds out whether the node has the database.
-        if let Response::Error(error) = self.target.call(node, key.database, &["PING"]) {
+        if let Response::Error(error) = self.target.call(node, database, &["PING"]) {
             return self.handle_refusal(key, &error);
         }
         let limits = self.target.nodes()[node].limits;
         self.marker.announce(&mut self.target, MANY_WRITES);
         let Some(client) = self.target.client(node) else { return self.handle_refusal(key, LOST) };
         let written =
-            client.call(&["SELECT", &key.database.to_string()]).map_err(Failure::Lost).and_then(|_| {
-                match large.write(client, limits, Existing::Replaced) {
-                    lost @ Err(Failure::Lost(_)) => lost,
-                    answered => client.call(&["SELECT", "0"]).map_err(Failure::Lost).and(answered),
-                }
+            client.call(&["SELECT", &database.to_string()]).map_err(Failure::Lost).and_then(|_| match large
+                .write(client, limits, Existing::Replaced)
+            {
+                lost @ Err(Failure::Lost(_)) => lost,
+                answered => client.call(&["SELECT", "0"]).map_err(Failure::Lost).and(answered),
             });
         match written {
             Ok(Written::Expired) => self.delete(key),

@@ -46,7 +46,7 @@ pub fn ask_each(side: &mut Side, keys: &[Key], command: &[&[u8]], each: impl FnM
     let mut pipeline = Pipeline::default();
     for (index, key) in keys.iter().enumerate() {
         write_command(
-            pipeline.push(side.home(key.slot()), key.database, index),
+            pipeline.push(side.home(key.slot()), side.database(key.database), index),
             [command, &[&key.name]].concat(),
         );
     }
@@ -132,15 +132,21 @@ fn read_with(side: &mut Side, keys: &[Key], watches: bool) -> Vec<Step<Dump>> {
     let (mut pipeline, mut replies) = (Pipeline::default(), Vec::new());
     let watched = if watches { keys } else { &[] };
     for key in watched {
-        write_command(pipeline.push(homes[0], key.database, Tag::Watch), [&b"WATCH"[..], &key.name]);
+        write_command(
+            pipeline.push(homes[0], side.database(key.database), Tag::Watch),
+            [&b"WATCH"[..], &key.name],
+        );
     }
     ask_offsets(&mut pipeline);
     if let Some(key) = watched.first() {
-        pipeline.begin(homes[0], key.database);
+        pipeline.begin(homes[0], side.database(key.database));
     }
     for (key, &node) in keys.iter().zip(&homes) {
         for command in [if side.nodes()[node].tells_expiry { "PEXPIRETIME" } else { "PTTL" }, "DUMP"] {
-            write_command(pipeline.push(node, key.database, Tag::Key), [command.as_bytes(), &key.name]);
+            write_command(
+                pipeline.push(node, side.database(key.database), Tag::Key),
+                [command.as_bytes(), &key.name],
+            );
         }
     }
     pipeline.end();

@@ -133,11 +133,12 @@ fn write(
     let mut has_ended = false;
     let read = reader.handle_bytes(piece, &mut |found| {
         match found {
+            Found::Key(entry) if !copier.target.takes(entry.database, entry.key) => copier.handled += 1,
             Found::Key(entry) if slots.contains(slot::slot_of(entry.key)) => {
                 census.add_of_snapshot(entry.database, entry.key).map_err(Fault::from)?;
                 copier.write(entry)?;
             }
-            Found::DamagedKey { database, key, reason } => {
+            Found::DamagedKey { database, key, reason } if copier.target.takes(database, key) => {
                 return Err(format!("Cannot carry {}: {reason}.", Key::new(database, key)).into());
             }
             Found::End => has_ended = true,
@@ -145,10 +146,18 @@ fn write(
         }
         Ok(())
     });
-    let lacking = reader.left_out().and_then(|left_out| left_out.first().first());
+    // Only the first keys of unknown types have names, so the filter can excuse no more than these.
+    let lacking = reader.left_out().and_then(|left_out| {
+        let (first, has_more) = (left_out.first(), left_out.keys() > left_out.first().len() as u64);
+        let taken = first.iter().find(|one| copier.target.takes(one.database, one.key.as_bytes()));
+        if taken.is_none() && has_more { Some(Err(first.len())) } else { taken.map(Ok) }
+    });
     Err(Fault::Fatal(match (lacking, read) {
         (None, Ok(())) => return Ok(has_ended),
-        (Some(one), _) => {
+        (Some(Err(named)), _) => format!(
+            "The snapshot has more than {named} keys of types that Ringslot lacks. If the filters leave all of them out, add --scan."
+        ),
+        (Some(Ok(one)), _) => {
             format!("Cannot carry {}: it {}.", Key::new(one.database, one.key.as_bytes()), one.lack)
         }
         (None, Err(Stop::Failed(error))) => error.to_string(),

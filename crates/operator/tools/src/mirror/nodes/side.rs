@@ -8,8 +8,10 @@ use super::hosts::Hosts;
 use super::{Info, Url};
 use crate::client::{ANSWER_WITHIN, Address, Client};
 use crate::error_codes::{LOST, NO_DATABASE, concerns_node};
+use crate::filter::Filter;
 use crate::members::{self, Primary, ranges};
 use crate::mirror::fault::{Fault, Step};
+use crate::mirror::territory;
 use crate::pipeline::{Nodes, Pipeline};
 use crate::restore::abilities::{Formats, Limits, setting};
 use crate::terminal::printable;
@@ -21,6 +23,8 @@ use std::time::Duration;
 
 /// How long a survey waits for a node. A frozen primary is replaced meanwhile.
 pub(super) const SURVEY_WITHIN: Duration = Duration::from_secs(5);
+pub const SOURCE: &str = "source";
+pub const TARGET: &str = "target";
 /// The names of connections in CLIENT LIST.
 const WRITER: &str = "ringslot-mirror";
 const READER: &str = "ringslot-mirror-reader";
@@ -72,9 +76,10 @@ pub struct Changes {
 }
 
 pub struct Side {
-    /// "source" or "target".
+    /// [`SOURCE`] or [`TARGET`].
     pub name: &'static str,
     pub url: Url,
+    pub filter: Filter,
     purpose: Purpose,
     hosts: Hosts,
     /// The node or Sentinel that is asked for the primaries, and the addresses that are tried in turn if it fails.
@@ -92,7 +97,7 @@ pub struct Side {
 
 impl Side {
     /// Returns a side that awaits its first survey. Fails if no host of the URL lets the user in, or if its hosts have different data.
-    pub fn open(name: &'static str, url: Url, purpose: Purpose) -> Step<Side> {
+    pub fn open(name: &'static str, url: Url, purpose: Purpose, filter: &Filter) -> Step<Side> {
         let hosts = Hosts::ask(name, &url)?;
         let mut guides: VecDeque<Address> = hosts.members.iter().cloned().collect();
         if url.sentinel.is_some() {
@@ -105,6 +110,7 @@ impl Side {
             guide: None,
             guides,
             url,
+            filter: filter.clone(),
             connections: BTreeMap::new(),
             nodes: Vec::new(),
             homes: vec![0; SLOT_COUNT],
@@ -116,6 +122,30 @@ impl Side {
 
     pub fn is_cluster(&self) -> bool {
         self.hosts.is_cluster
+    }
+
+    /// Returns whether a key of the source is the mirror's business.
+    pub fn takes(&self, database: u64, name: &[u8]) -> bool {
+        territory::takes(&self.filter, database, name)
+    }
+
+    /// Returns the number that a database of the source has on this side.
+    pub fn database(&self, of_source: u64) -> u64 {
+        if self.name == TARGET { self.filter.target_database(of_source) } else { of_source }
+    }
+
+    /// Returns the number that a database of this side has in the source, unless the filter leaves it out.
+    pub fn source_database(&self, own: u64) -> Option<u64> {
+        if self.name == TARGET {
+            self.filter.source_database(own)
+        } else {
+            self.filter.takes_database(own).then_some(own)
+        }
+    }
+
+    /// Returns the name of the connections that write. Mirrors of other keys have other names.
+    fn writer_name(&self) -> String {
+        territory::tag(&self.filter).map_or(WRITER.into(), |tag| format!("{WRITER}-{tag}"))
     }
 
     /// Returns whether the side is a server outside of a cluster, and without Sentinels.
@@ -267,7 +297,7 @@ impl Side {
             let client = &mut connection.client;
             let replies = (client.try_call(&["CLIENT", "ID"])?, client.try_call(&["CLIENT", "LIST"])?);
             if let (Response::Integer(own), Response::Text(list)) = replies {
-                let (list, name) = (String::from_utf8_lossy(&list), format!(" name={WRITER} "));
+                let (list, name) = (String::from_utf8_lossy(&list), format!(" name={} ", self.writer_name()));
                 let writers = list.lines().filter(|line| line.contains(&name));
                 let ids = writers.filter_map(|line| line.strip_prefix("id=")?.split(' ').next());
                 for id in ids.filter(|id| id.parse() != Ok(own)) {
@@ -383,7 +413,11 @@ impl Side {
         if !self.connections.contains_key(address) {
             let mut client = Client::connect_within(address, &self.url.login, SURVEY_WITHIN)?;
             let writes = self.purpose == Purpose::Writing;
-            client.try_call(&["CLIENT", "SETNAME", if writes { WRITER } else { READER }])?;
+            client.try_call(&[
+                "CLIENT",
+                "SETNAME",
+                &if writes { self.writer_name() } else { READER.into() },
+            ])?;
             // With this name, the port of a core describes whole nodes.
             client.try_call(&["CLIENT", "SETINFO", "LIB-NAME", "ringslot"])?;
             // Reads must not change which keys are evicted.

@@ -38,7 +38,10 @@ impl Url {
         match (has_sentinels, path) {
             (false, "") => {}
             (false, _) if path.parse::<u64>().is_ok() => {
-                return Err("the mirror copies all databases, so leave the number out of the URL".into());
+                return Err(
+                    "the mirror copies all databases, so leave the number out of the URL. --db chooses some"
+                        .into(),
+                );
             }
             (true, _) if !path.is_empty() && !path.contains(['/', '@']) => {}
             _ => return Err(FORM.into()),
