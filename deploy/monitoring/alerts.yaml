@@ -52,6 +52,14 @@ groups:
           summary: "{{ $labels.instance }} was promoted to a primary"
           description: Unless this was planned, find out why its primary has failed.
 
+      - alert: RingslotStandbyLags
+        expr: ringslot_standby_lag_seconds{job=~".*ringslot.*"} >= 60 or ringslot_standby_lag_seconds{job=~".*ringslot.*"} < 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} is behind its source"
+          description: A promotion would lose the writes of that time. The log of the mirror tells whether it copies, waits or has stopped.
+
       - alert: RingslotSyncCommitWaits
         expr: ringslot_sync_commit_waiting{job=~".*ringslot.*"} == 1
         for: 1m

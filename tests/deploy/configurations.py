@@ -36,7 +36,6 @@ STARTERS: list[tuple[str, str, Starter]] = [
     ("start", "services:", "replacement.py"),
     ("start", "docker compose up", "replacement.py"),
     ("reference/install", "deploy/six-nodes.yaml", "compose.py"),
-    ("migrating", "--standby", starters.standby),
     ("monitoring", "scrape_configs", starters.prometheus),
     ("reference/clients", "server node1", "set_ups.py"),
     ("recovering", "--daemonize yes --client", "rotating.py"),

@@ -194,18 +194,6 @@ def flush_undone(one: Example) -> None:
     assert node.ask("mget", "lost", "count").split() == ["value", "6"]
 
 
-def standby(one: Example) -> None:
-    source, target = (start_node(host, "protected-mode no\n") for host in hosts(2))
-    target.host.run("ip address add 10.1.0.1/24 dev eth0")
-    source.host.run("ip route add 10.1.0.0/24 dev hub")
-    (command,) = re.findall(r"ExecStart=/usr/bin/(.*)", one.text)
-    for value in ["first", "second"]:
-        source.ask("set", "a", value)
-        source.host.start("mirror", command)
-        target.await_reply("get a", f"^{value}$")
-        source.host.stop("mirror")
-
-
 def chart(one: Example) -> None:
     """Starts the pods' commands on hosts, with the values that the section has set so far. tests/kubernetes has real upgrades."""
     so_far = "\n".join(it.text for it in configurations(one.page) if one.heading <= it.line <= one.line)

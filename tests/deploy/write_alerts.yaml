@@ -1,4 +1,5 @@
 # For `promtool test rules`: a node that refuses writes or clients has a critical alert, and a full cache that evicts has none.
+# A standby has one when it is behind.
 rule_files: [../../deploy/monitoring/alerts.yaml]
 evaluation_interval: 30s
 tests:
@@ -19,3 +20,14 @@ tests:
           - {labels: '{instance="busy", alertname="RingslotWritesStop"}', value: 1}
           - {labels: '{instance="crowded", alertname="RingslotRefusesClients"}', value: 1}
           - {labels: '{instance="full", alertname="RingslotWritesLackMemory"}', value: 1}
+  - interval: 30s
+    input_series:
+      - {series: 'ringslot_standby_lag_seconds{job="ringslot", instance="following"}', values: 1+0x10}
+      - {series: 'ringslot_standby_lag_seconds{job="ringslot", instance="forgotten"}', values: 1+30x10}
+      - {series: 'ringslot_standby_lag_seconds{job="ringslot", instance="unknown"}', values: -1+0x10}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="RingslotStandbyLags", alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{instance="forgotten"}', value: 1}
+          - {labels: '{instance="unknown"}', value: 1}

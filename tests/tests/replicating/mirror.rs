@@ -13,6 +13,7 @@ mod memory;
 mod other_writers;
 mod planned_steps;
 mod sparing;
+mod standby;
 mod under_load;
 mod writer;
 

@@ -20,7 +20,7 @@ const CHUNK_BYTES: usize = 256 << 10;
 pub struct Settings {
     /// Limits of what a client may send. Each client has its own `authenticated`.
     pub limits: Limits,
-    /// A user whose commands need no check: `default`, if it may do everything.
+    /// A user whose commands need no check: `default`, if it may do everything and `standby` does not concern it.
     pub free_user: UserId,
     /// `rename-command`, if there is such a line.
     pub renames: Option<Arc<Renames>>,
@@ -112,7 +112,10 @@ impl Settings {
                 batch_bytes: CHUNK_BYTES,
                 ..Limits::default()
             },
-            free_user: match config.users().default_user().may_do_everything() {
+            free_user: match config.users().default_user().may_do_everything()
+                && !config.standby()
+                && config.standby_user() != Some(b"default")
+            {
                 true => UserId::DEFAULT,
                 false => UserId::NODE,
             },

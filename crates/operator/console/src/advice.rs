@@ -12,6 +12,7 @@ pub(crate) use problems::Severity;
 use crate::directives::Directives;
 use crate::figures::{Core, Figures, Signs};
 use crate::nodes::{Health, Link, Node, TOO_LATE};
+use crate::standby::Standby;
 use crate::stops::Stops;
 use problems::Problem;
 use refusals::Refusals;
@@ -24,6 +25,8 @@ const HIGH: u8 = 90;
 const LOW: f32 = 50.0;
 /// A replica that lacks so many bytes is far behind.
 const FAR_BEHIND: u64 = 16 << 20;
+/// A standby that lacks the writes of so many seconds is far behind.
+const STANDBY_BEHIND_S: u64 = 60;
 /// With sync commit, a replica whose answers take so many milliseconds slows the writes.
 const SLOW_ANSWER_MS: u64 = 100;
 /// All cores of a node may stand still for less than this percentage of the time.
@@ -121,6 +124,13 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
     let mut seen = Seen::new();
     if is_cluster {
         outage::look(nodes, &mut seen);
+    }
+    match Standby::of(nodes).map(|standby| standby.lag_seconds) {
+        Some(None) => drop(seen.insert((problems::STANDBY_UNKNOWN, "the standby".into()), None)),
+        Some(Some(lag @ STANDBY_BEHIND_S..)) => {
+            drop(seen.insert((problems::STANDBY_LAGS, "the standby".into()), Some(format!("{lag} s"))))
+        }
+        _ => {}
     }
     // All nodes tell of the same risk.
     if let Some((risk, standing)) =
@@ -487,6 +497,8 @@ mod tests {
             ("write_obstacle:log_backlog", WRITES_HELD, "h:1 (log_backlog)"),
             ("write_obstacle:sync_commit", REPLIES_HELD, "h:1 (sync_commit)"),
             ("health:busy", BUSY_SCRIPT, "h:1"),
+            ("standby_lag_seconds:60", STANDBY_LAGS, "the standby (60 s)"),
+            ("standby_lag_seconds:-1", STANDBY_UNKNOWN, "the standby"),
             ("cross_slot_series:2 cross_slot_rules_work:1", CROSS_SLOT_RULES, "h:1 (2 series)"),
             ("cross_slot_series:2 cross_slot_rules_work:0", BROKEN_RULES, "h:1 (2 series)"),
             (

@@ -2,6 +2,7 @@
 
 use crate::info::Info;
 use crate::rates::Rates;
+use crate::standby::Standby;
 use crate::stops::Stops;
 use crate::text::printable;
 use serde::Serialize;
@@ -125,6 +126,7 @@ pub struct Signs {
     pub stopped_replicas: Vec<String>,
     /// For how much longer CLIENT PAUSE holds writes up.
     pub paused_ms: Option<u64>,
+    pub standby: Option<Standby>,
     pub is_loading: bool,
     pub aof_fails: bool,
     pub aof_rewrite_fails: bool,
@@ -219,6 +221,7 @@ impl Figures {
                 })),
                 paused_ms: (info.text("paused_reason") == "client_pause")
                     .then(|| info.number("paused_timeout_milliseconds")),
+                standby: Standby::read(info),
                 is_loading: info.text("loading") == "1",
                 aof_fails: info.text("aof_last_write_status") == "err",
                 aof_rewrite_fails: info.text("aof_last_bgrewrite_status") == "err",

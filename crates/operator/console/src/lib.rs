@@ -30,6 +30,7 @@ pub mod rates;
 mod replies;
 pub mod service;
 pub mod slots;
+mod standby;
 mod standing;
 mod stops;
 pub mod summary;

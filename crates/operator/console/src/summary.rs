@@ -9,6 +9,7 @@ use crate::directives::Directives;
 use crate::figures::Wait;
 use crate::nodes::{Health, Link, Node};
 use crate::service::{Service, State};
+use crate::standby::Standby;
 use crate::stops::Stops;
 use serde::Serialize;
 
@@ -19,6 +20,7 @@ pub struct Summary {
     pub state: Condition,
     /// A standalone node has no slots.
     slots_served: Option<usize>,
+    standby: Option<Standby>,
     /// The nodes, shard by shard, each primary before its replicas.
     nodes: Vec<Row>,
     problems: Vec<Finding>,
@@ -68,6 +70,7 @@ impl Summary {
             Some(Severity::Warning) => Condition::Warning,
             Some(Severity::Note) | None => Condition::Ok,
         };
+        let standby = Standby::of(nodes);
         let mut owners: Vec<&Node> = nodes.iter().filter(|node| !node.slots.is_empty()).collect();
         owners.sort_by_key(|owner| owner.slots[0].first);
         let shard_of = |node: &Node| {
@@ -79,6 +82,7 @@ impl Summary {
         Summary {
             state,
             slots_served: service.map(|service| service.slots_served),
+            standby,
             nodes,
             problems,
             directives,

@@ -161,6 +161,8 @@ pub const OF_NODE: &[Metric] = &[
     // Replication.
     metric("redis_connected_slaves", "connected_slaves", "Replicas that are connected."),
     metric("redis_master_repl_offset", "master_repl_offset", "The replication offset."),
+    metric("ringslot_standby", "standby", "Whether the node is part of a standby, in which only the mirror writes."),
+    metric("ringslot_standby_lag_seconds", "standby_lag_seconds", "The age of the last moment of which a standby has all writes; -1 if unknown."),
     metric("redis_second_repl_offset", "second_repl_offset", "The offset up to which the previous replication id holds."),
     metric("redis_replication_backlog_bytes", "repl_backlog_size", "The directive repl-backlog-size."),
     metric("redis_repl_backlog_is_active", "repl_backlog_active", "Whether the node has a backlog."),

@@ -81,6 +81,10 @@ impl Login {
         Login { user: None, password: None, ..self.clone() }
     }
 
+    pub fn user(&self) -> &str {
+        self.user.as_deref().unwrap_or("default")
+    }
+
     /// Returns what is known of the names of the nodes.
     pub fn names(&self) -> &Names {
         &self.names

@@ -8,6 +8,7 @@
 //!     backup    nodes --> snapshot --> an RDB file for each primary, and a manifest
 //!     restore   a backup or a snapshot --> key_reader, native_reader --> RESTORE --> nodes
 //!     mirror    nodes --> a snapshot and the stream behind it, or SCAN and DUMP --> other nodes
+//!     promote   a standby --> its checkpoint --> CONFIG SET standby no
 //!     rebalance, drain: nodes --> a plan --> CLUSTER MIGRATESLOTS --> nodes
 //! ```
 //!

@@ -162,6 +162,11 @@ pub fn ranges(slots: &SlotSet) -> String {
     ranges.collect::<Vec<_>>().join(" ")
 }
 
+/// Reads what [`ranges`] has written.
+pub fn read_ranges(text: &str) -> SlotSet {
+    text.split(' ').filter_map(|range| range.parse().ok()).flat_map(SlotRange::slots).collect()
+}
+
 /// Returns the primary that a line of CLUSTER NODES describes, or `None` for a node that is no primary, or that has no address.
 fn primary(node: &ListedNode<'_>, asked: &Address) -> Option<Primary> {
     if !node.flags.has(NodeFlags::MASTER) || node.flags.any(NodeFlags::HANDSHAKE.with(NodeFlags::NOADDR)) {

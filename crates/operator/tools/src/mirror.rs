@@ -11,7 +11,7 @@
 //! 1. A command is sent to the target once at most. Whenever its effect is in doubt, its keys are dumped at the source and
 //!    restored. Whenever a slot is in doubt, all of its keys are compared.
 //! 2. The [`tracker`] knows which offsets of the stream a dump includes, so no command is replayed onto a value that has it.
-//! 3. Nothing is kept across a restart but the [`marker`] in the target. A new run copies everything again.
+//! 3. Nothing is kept across a restart but the [`marker`] in the target. A new run copies everything again, except for a [`standby`].
 //! 4. With a filter, both sides show only the keys that it takes, under the source's numbers of databases. So no step sees others.
 //!
 //! docs/internals/mirror.md has the reasons.
@@ -32,11 +32,13 @@ mod marker;
 mod nodes;
 mod report;
 mod shard;
+mod standby;
 mod tally;
 mod territory;
 mod tracker;
 
 pub(crate) use nodes::Info;
+pub use standby::promote;
 
 use crate::filter::Filter;
 use fault::{Fault, Step};
@@ -96,9 +98,12 @@ pub struct Options {
     /// Use SCAN, DUMP and keyspace events, and do not try PSYNC
     #[arg(long)]
     scan: bool,
-    /// Wait for sides that are down at the start. At SIGINT or SIGTERM, exit at once and leave the target to the next run
+    /// Run as a service: wait for sides that are down, exit at once at SIGINT or SIGTERM, and go on where the last run has ended
     #[arg(long)]
     standby: bool,
+    /// Users and directives of the standby that do not follow the source
+    #[arg(long, value_name = "NAME,..", value_delimiter = ',', requires = "standby")]
+    keep: Vec<String>,
     /// Leave out the definitions of search indexes
     #[arg(long)]
     skip_indexes: bool,

@@ -35,6 +35,7 @@ Usage: ringslot [/path/to/ringslot.conf] [--directive value ...] [-]
        ringslot backup [options]     (back up a cluster or a node to a directory)
        ringslot restore [options]    (restore a backup or an RDB file to a cluster or a node)
        ringslot mirror [options]     (copy a running Redis, Valkey or Ringslot, and keep following it)
+       ringslot promote [options]    (let applications write to a standby)
        ringslot export [options]     (export a node to an RDB file for Redis or Valkey)
        ringslot check file           (verify a configuration; verify or repair a backup, an RDB file or an AOF)
        ringslot rebalance [options]  (give each shard of a cluster its part of the slots)
@@ -191,6 +192,8 @@ enum OwnCommand {
     Restore(restore::Options),
     /// Copy a running Redis, Valkey or Ringslot to another one, and keep following it
     Mirror(mirror::Options),
+    /// Let applications write to a standby, and shut its mirror out
+    Promote(mirror::promote::Options),
     /// Export a running node to an RDB file that Redis or Valkey can load
     Export(export::Options),
     /// Verify a backup, an RDB file or an AOF, show its contents, and repair it if asked; or verify a configuration file
@@ -224,6 +227,7 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
         OwnCommand::Backup(options) => backup::run(&options),
         OwnCommand::Restore(options) => restore::run(&options),
         OwnCommand::Mirror(options) => mirror::run(&options),
+        OwnCommand::Promote(options) => mirror::promote::run(&options),
         OwnCommand::Export(options) => export::run(&options),
         OwnCommand::Check(options) => match options.configuration() {
             Some(file) => Ok(config_check::run(file, &mut Machine::default())),

@@ -279,6 +279,8 @@ impl Config {
         cluster_allow_cross_slot = ClusterAllowCrossSlot;
         /// Ringslot only: whether this node, as a primary, turns sync commit on for its shard.
         sync_commit = SyncCommit;
+        /// Ringslot only: whether only `standby-user` may write.
+        standby = Standby;
         /// Ringslot only: whether this node only votes, and holds no data.
         cluster_witness = ClusterWitness;
         /// Ringslot only: whether a primary counts as crashed as soon as its links are closed and new ones refused.
@@ -324,6 +326,8 @@ impl Config {
     number_getters! {
         /// Ringslot only: the number of data cores; 0 means as many as suit the processors.
         cores: usize = Cores;
+        /// Ringslot only: the unix milliseconds up to which the mirror has brought all writes; 0 if it has not told.
+        standby_synced_at: u64 = StandbySyncedAt;
         /// The TCP port; 0 means none.
         port: u16 = Port;
         /// The TLS port; 0 means none.
@@ -501,6 +505,8 @@ impl Config {
     text_getters! {
         /// The password that was last set for the user `default` by this directive. [`Config::users`] has those in force.
         requirepass = Requirepass;
+        /// Ringslot only: the user of a standby's mirror.
+        standby_user = StandbyUser;
         /// The zone in which this node runs.
         availability_zone = AvailabilityZone;
         /// The file that has the users.

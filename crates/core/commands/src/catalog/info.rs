@@ -8,6 +8,7 @@
 //!    change here, and are shown because tools are known to read them. Our own fields end their section.
 
 pub mod report;
+mod standby;
 mod stops;
 mod sync_commit;
 
@@ -636,6 +637,7 @@ fn replication(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     if let Some(routing) = &cx.facts.routing {
         sync_commit::write(report, &routing.sync, &facts.sync, &cx.facts.node.hub_counters);
     }
+    standby::write(report, cx, primary.is_none());
 }
 
 /// Writes what a replica shows about its primary.

@@ -34,7 +34,7 @@ impl<'a> Call<'a> {
     }
 }
 
-/// Checks that a client may call a command, whatever the state of the node is.
+/// Checks that a client may call a command, whatever the state of the node is. That depends only on the configuration.
 pub fn permit(
     config: &Config,
     session: &Session,
@@ -44,12 +44,34 @@ pub fn permit(
 ) -> Result<(), CommandError> {
     let users = config.users();
     match users.get(session.user).filter(|_| session.is_admitted(users)) {
-        Some(user) => check(user, &Call::new(row, args, session, config), way, LONGEST_NAME)
-            .map_err(CommandError::Denied),
+        Some(user) => {
+            check(user, &Call::new(row, args, session, config), way, LONGEST_NAME)
+                .map_err(CommandError::Denied)?;
+            check_standby(config, user, row.1)
+        }
         None if session.user == UserId::NODE => Ok(()),
         // The client of a deleted user is being closed, and must not become another user on the way.
         None if row.1.flags.has(Flags::NO_AUTH) && !users.has_lost(session.user) => Ok(()),
         None => Err(CommandError::NoAuth),
+    }
+}
+
+/// In a standby only its mirror writes, and elsewhere that user changes nothing. So one directive promotes a standby and shuts the
+/// mirror out, at the same moment.
+#[inline]
+fn check_standby(config: &Config, user: &User, row: &Command) -> Result<(), CommandError> {
+    if !row.flags.has(Flags::WRITE.or(Flags::ADMIN)) {
+        return Ok(());
+    }
+    let is_mirror = config.standby_user() == Some(user.name());
+    match (config.standby(), is_mirror) {
+        (true, false) if row.is_write() => Err(CommandError::write_to_standby()),
+        (false, true)
+            if row.is_write() || matches!(row.name, "acl|setuser" | "acl|deluser" | "config|set") =>
+        {
+            Err(CommandError::not_a_standby())
+        }
+        _ => Ok(()),
     }
 }
 

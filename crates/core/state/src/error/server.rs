@@ -308,6 +308,16 @@ impl CommandError {
         quoting(&format!("ERR Unknown {filter} found in the {which} filter: "), letters, "")
     }
 
+    /// Only the mirror writes to a standby.
+    pub fn write_to_standby() -> CommandError {
+        fixed("READONLY You can't write against a standby.")
+    }
+
+    /// The mirror changes nothing but a standby.
+    pub fn not_a_standby() -> CommandError {
+        fixed("READONLY The standby-user can change nothing here, because this node is no standby.")
+    }
+
     /// CLIENT IMPORT-SOURCE needs `import-mode`.
     pub fn not_in_import_mode() -> CommandError {
         fixed("ERR Server is not in import mode")

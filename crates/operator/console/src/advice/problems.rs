@@ -191,6 +191,18 @@ pub const SYNCING: Problem = problem(
     "A replica is in a full sync",
     "It cannot take over until that has ended. If full syncs repeat, raise repl-backlog-size.",
 );
+pub const STANDBY_LAGS: Problem = problem(
+    Warning,
+    0,
+    "The standby is far behind its source",
+    "A promotion would lose the writes of that time. The log of the mirror tells whether it copies, waits or has stopped.",
+);
+pub const STANDBY_UNKNOWN: Problem = problem(
+    Warning,
+    3,
+    "The mirror has not told the standby its lag",
+    "That is normal during the first copy. Otherwise check that the mirror runs, and read its log.",
+);
 pub const LAGGING: Problem = problem(
     Warning,
     10,

@@ -21,6 +21,9 @@ impl fmt::Display for Summary {
             None if self.nodes.is_empty() => writeln!(f, "{state}: no node gives its view")?,
             None => writeln!(f, "{state}: a standalone node\n")?,
         }
+        if let Some(standby) = self.standby {
+            writeln!(f, "{standby}\n")?;
+        }
         if !self.nodes.is_empty() {
             write_table(f, &self.nodes)?;
         }

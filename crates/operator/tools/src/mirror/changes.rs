@@ -7,7 +7,7 @@ mod replay;
 mod spool;
 mod stream;
 
-pub use expiries::Expiries;
+pub use expiries::{Expiries, Part};
 pub use feed::{Feed, Start, Wish};
 pub use replay::{Reach, Replay, Seen};
 pub use spool::Room;

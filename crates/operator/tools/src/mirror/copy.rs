@@ -5,11 +5,13 @@ mod copier;
 mod crowding;
 mod dumps;
 mod equality;
+mod expiry_scan;
 mod load;
 mod sweep;
 
 pub use copier::Copier;
 pub use dumps::ask_each;
 pub use equality::{Difference, MISSING};
+pub use expiry_scan::ExpiryScan;
 pub use load::Load;
 pub use sweep::{Compared, Sweep};

@@ -1,4 +1,4 @@
-//! Gives the target the libraries of functions and the search indexes of the source.
+//! Gives the target the libraries of functions and the search indexes of the source, and a standby its [`Settings`].
 //!
 //! Both sides are asked what they have, because each shard's stream repeats these changes, and keyspace events do not tell them.
 //!
@@ -9,6 +9,7 @@ use super::fault::{Fault, Step};
 use super::indexes::{self, Index};
 use super::marker::Marker;
 use super::nodes::Side;
+use super::standby::Settings;
 use crate::preview::Fate;
 use resp::Response;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,8 +22,8 @@ pub struct Change {
     pub subject: String,
     /// Whether only the target has the subject.
     pub is_surplus: bool,
-    node: usize,
-    command: Vec<Vec<u8>>,
+    pub node: usize,
+    pub command: Vec<Vec<u8>>,
 }
 
 /// How the target differs from the source.
@@ -30,9 +31,9 @@ pub struct Change {
 pub struct Plan {
     pub changes: Vec<Change>,
     /// The subjects of the source. After [`Definitions::plan`], only those that are the mirror's to change.
-    subjects: BTreeSet<String>,
+    pub subjects: BTreeSet<String>,
     /// The subjects of the target.
-    found: BTreeSet<String>,
+    pub found: BTreeSet<String>,
     /// Why the changes must not be made.
     pub refusal: Option<String>,
 }
@@ -50,15 +51,16 @@ impl Plan {
 pub struct Definitions {
     skips_indexes: bool,
     replaces: bool,
+    settings: Option<Settings>,
     /// The indexes that this run has made. A target may describe one in other words than it was given.
     made: BTreeMap<Name, Vec<Vec<u8>>>,
 }
 
-fn subject(kind: &str, name: &[u8]) -> String {
+pub fn subject(kind: &str, name: &[u8]) -> String {
     format!("{kind} {}", name.escape_ascii())
 }
 
-fn change(subject: &str, node: usize, command: &[&[u8]]) -> Change {
+pub fn change(subject: &str, node: usize, command: &[&[u8]]) -> Change {
     Change {
         subject: subject.into(),
         is_surplus: false,
@@ -70,7 +72,9 @@ fn change(subject: &str, node: usize, command: &[&[u8]]) -> Change {
 impl Definitions {
     pub fn new(options: &Options, target: &Side) -> Definitions {
         let skips_indexes = options.skip_indexes || !target.filter.takes_indexes();
-        Definitions { skips_indexes, replaces: options.replace, made: BTreeMap::new() }
+        // Several sources would undo each other's settings.
+        let settings = (options.standby && !options.shared).then(|| Settings::new(&options.keep));
+        Definitions { skips_indexes, replaces: options.replace, settings, made: BTreeMap::new() }
     }
 
     /// Returns all differences.
@@ -122,6 +126,9 @@ impl Definitions {
                     one.subject
                 )
             });
+        }
+        if let Some(settings) = &self.settings {
+            settings.compare(source, target, |user| self.replaces || own.contains(user), &mut plan)?;
         }
         Ok(plan)
     }
@@ -209,10 +216,10 @@ impl Definitions {
             command = crate::tags::with_explicit_separators(&command);
         }
         if let Response::Error(error) = target.call(change.node, 0, &command) {
-            let remedy = if change.command[0].starts_with(b"FT.") {
-                " (--skip-indexes leaves indexes out)"
-            } else {
-                ""
+            let remedy = match &change.command[0][..] {
+                b"ACL" | b"CONFIG" => " (--keep leaves it out)",
+                name if name.starts_with(b"FT.") => " (--skip-indexes leaves indexes out)",
+                _ => "",
             };
             return Err(Fault::of_reply(format!("Cannot carry the {}{remedy}", change.subject), &error));
         }

@@ -9,17 +9,18 @@
 //!    A deletion then makes its slot stale, and so stops it, too.
 
 use super::Options;
-use super::changes::Room;
-use super::copy::{Compared, Copier, Difference, MISSING, Sweep};
+use super::changes::{Part, Room};
+use super::copy::{Compared, Copier, Difference, ExpiryScan, MISSING, Sweep};
 use super::definitions::Definitions;
 use super::ending::{Ending, Next};
 use super::fault::{Fault, Step};
 use super::lineage::Lineage;
 use super::marker::{Marker, REMEDY};
-use super::nodes::Side;
+use super::nodes::{Changes, Side};
 use super::report::{Progress, Report};
-use super::shard::{Feeding, Shard};
-use crate::members::ranges;
+use super::shard::{Feeding, Shard, resting_slots};
+use super::standby::{self, Checkpoint, Holder, Settings, Standby};
+use crate::members::{ranges, read_ranges};
 use crate::terminal::say;
 use slot::SlotSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -45,6 +46,8 @@ pub struct Follower<'a> {
     feeding: Feeding,
     shards: Vec<Shard>,
     sweep: Option<Sweep>,
+    standby: Option<Standby>,
+    expiry_scan: Option<ExpiryScan>,
     /// The slots whose keys were listed for a FLUSHDB since the last survey of the target.
     flushed: SlotSet,
     definitions: Definitions,
@@ -67,6 +70,8 @@ impl<'a> Follower<'a> {
             feeding: Feeding { room, uses_psync: !options.scan },
             shards: Vec::new(),
             sweep: None,
+            standby: None,
+            expiry_scan: None,
             flushed: SlotSet::new(),
             ending: None,
             report,
@@ -129,6 +134,17 @@ impl<'a> Follower<'a> {
         if let Some(advice) = super::family::advice(source, target) {
             self.report.note(&advice);
         }
+        if self.options.standby {
+            Settings::limitation(source, target)?.into_iter().for_each(|note| self.report.note(note));
+            let stored = self.copier.marker.checkpoint.as_ref();
+            self.standby = Some(Standby::new(stored));
+            // No command lists the hashes whose fields expire.
+            match stored.map(|stored| stored.has_field_expiry) {
+                Some(true) => self.copier.expiries.suspect_all(Part::Field, u64::MAX),
+                Some(false) => self.expiry_scan = Some(ExpiryScan::begin(&mut self.copier)),
+                None => {}
+            }
+        }
         Ok(())
     }
 
@@ -147,7 +163,9 @@ impl<'a> Follower<'a> {
         self.refuse_forbidden_copy()?;
         // Copying gets as much time as following, so that it ends under any load.
         let until = Instant::now() + began.elapsed();
-        while self.copier.target.trouble().is_none() && (self.load_some()? || self.sweep_some()?) {
+        while self.copier.target.trouble().is_none()
+            && (self.load_some()? || self.sweep_some()? || self.scan_some()?)
+        {
             has_worked = true;
             if Instant::now() >= until {
                 break;
@@ -203,6 +221,7 @@ impl<'a> Follower<'a> {
         let Copier { target, marker, .. } = &mut self.copier;
         let (had_trouble, had_other_writers) = (target.trouble().is_some(), marker.has_other_writers());
         let mut changes = target.survey()?;
+        standby::check_rights(target, self.options.standby)?;
         marker.handle_survey(target, &changes, had_trouble);
         if marker.has_other_writers() && !had_other_writers {
             self.report.note(
@@ -227,6 +246,9 @@ impl<'a> Follower<'a> {
             self.copier.tracker.doubt_slots(&changes.lost);
         }
         // SCAN may miss the keys of a slot that moves.
+        if self.expiry_scan.is_some() && !changes.moved.is_empty() {
+            self.expiry_scan = Some(ExpiryScan::begin(&mut self.copier));
+        }
         let mut listed = std::mem::replace(&mut self.flushed, SlotSet::new());
         listed.union_with(self.copier.tracker.swept());
         for slots in self.shards.iter_mut().filter_map(|shard| shard.load()?.handle_survey()) {
@@ -234,7 +256,80 @@ impl<'a> Follower<'a> {
         }
         changes.moved.intersect_with(&listed);
         self.copier.tracker.doubt_slots(&changes.moved);
-        self.copier.marker.keep(&mut self.copier.target)
+        self.renew_checkpoint(&changes);
+        self.copier.marker.keep(&mut self.copier.target)?;
+        self.standby.iter_mut().for_each(|standby| standby.report(&mut self.copier.target));
+        Ok(())
+    }
+
+    /// Takes a survey of the target, which has come after all replies to writes.
+    fn renew_checkpoint(&mut self, changes: &Changes) {
+        let (caught_up_to, slots_left) = (self.caught_up_to(), self.slots_left().len());
+        let (Some(standby), Copier { target, tracker, marker, expiries, .. }) =
+            (&mut self.standby, &mut self.copier)
+        else {
+            return;
+        };
+        if !changes.lost.is_empty() {
+            standby.rewind = marker.checkpoint.clone().filter(|_| !changes.is_spoiled);
+        }
+        let synced_at_ms = caught_up_to.and_then(|time| tracker.handle_judged(standby::unix_ms(time)));
+        standby.synced_at_ms = synced_at_ms.or(standby.synced_at_ms);
+        if standby.rewind.is_some() {
+            return;
+        }
+        let unsettled = tracker.unsettled();
+        let checkpoint = Checkpoint {
+            synced_at_ms: standby.synced_at_ms,
+            slots_left: slots_left,
+            has_last_definitions: standby.has_last_definitions(),
+            has_field_expiry: expiries.has_fields(),
+            positions: self.shards.iter().filter_map(|shard| shard.position(&unsettled)).collect(),
+            holders: target
+                .nodes()
+                .iter()
+                .map(|node| Holder::of(&node.info, &resting_slots(target, node)))
+                .collect(),
+        };
+        if marker.checkpoint.as_ref().is_none_or(|earlier| checkpoint.outdates(earlier)) {
+            marker.checkpoint = Some(checkpoint);
+        }
+    }
+
+    /// Lets those shards go on from a checkpoint that have stale slots, and need no copy then. Both sides have just been surveyed.
+    fn rewind(&mut self, checkpoint: &Checkpoint) {
+        let (source, Copier { target, tracker, .. }) = (&self.source, &mut self.copier);
+        let (mut kept, mut spared) = (SlotSet::new(), 0);
+        target.nodes().iter().for_each(|node| {
+            kept.union_with(&checkpoint.kept_slots(&node.info, &resting_slots(target, node)))
+        });
+        for node in source.nodes() {
+            let Some(position) = checkpoint.position(&node.info) else { continue };
+            let mut slots = read_ranges(&position.slots);
+            slots.intersect_with(&kept);
+            slots.intersect_with(&resting_slots(source, node));
+            if !slots.intersects(tracker.stale()) {
+                continue;
+            }
+            if !position.is_in_backlog(&node.info) {
+                self.report.note(&format!(
+                    "The backlog of {} lacks the writes since the checkpoint. Raise its repl-backlog-size.",
+                    node.address
+                ));
+                continue;
+            }
+            self.shards
+                .extract_if(.., |shard| shard.follows(node))
+                .for_each(|shard| tracker.doubt_slots(shard.slots()));
+            tracker.handle_checkpoint(&slots, node.info.offset());
+            self.shards.push(Shard::open(source, node, &self.feeding, Some(position)));
+            spared += slots.len();
+        }
+        if spared > 0 {
+            self.report.note(&format!(
+                "{spared} slots go on from the checkpoint, so only their changed keys are copied."
+            ));
+        }
     }
 
     fn survey_source(&mut self) -> Step {
@@ -247,6 +342,20 @@ impl<'a> Follower<'a> {
             checked => checked?,
         }
         self.copier.marker.lineage = Lineage::of(&self.source);
+        if let Some(standby) = &mut self.standby {
+            if standby.handle_source(&self.source, began) {
+                self.definitions_at = began;
+            }
+            if standby.is_source_frozen() {
+                self.copier.tracker.end_rests();
+            }
+            // The survey of the target has also closed the connections of an earlier run.
+            match standby.rewind.take_if(|_| self.copier.target.trouble().is_none()) {
+                Some(checkpoint) => self.rewind(&checkpoint),
+                None if standby.rewind.is_some() && self.shards.is_empty() => return Ok(()),
+                None => {}
+            }
+        }
         let source = &self.source;
         let (mut former, mut new) = (std::mem::take(&mut self.shards), Vec::new());
         for node in source.nodes().iter().filter(|node| !node.slots.is_empty()) {
@@ -266,7 +375,8 @@ impl<'a> Follower<'a> {
         former.iter().for_each(|shard| self.copier.tracker.doubt_slots(shard.slots()));
         let room =
             SNAPSHOTS_AT_ONCE.saturating_sub(self.shards.iter().filter(|shard| shard.is_starting()).count());
-        self.shards.extend(new.into_iter().take(room).map(|node| Shard::open(source, node, &self.feeding)));
+        self.shards
+            .extend(new.into_iter().take(room).map(|node| Shard::open(source, node, &self.feeding, None)));
         Ok(())
     }
 
@@ -325,7 +435,7 @@ impl<'a> Follower<'a> {
         let (began, marker) = (Instant::now(), &mut self.copier.marker);
         let copied = self.definitions.copy(&mut self.source, &mut self.copier.target, marker);
         self.definitions_at = Instant::now() + DEFINITIONS_EVERY.max(began.elapsed() * 10);
-        copied
+        copied.inspect(|()| self.standby.iter_mut().for_each(|standby| standby.handle_definitions(began)))
     }
 
     /// Goes on with the snapshot that has begun, or begins the next one. Returns whether there was work.
@@ -337,6 +447,15 @@ impl<'a> Follower<'a> {
             }
             None => Ok(false),
         }
+    }
+
+    /// Goes on with the scan of expiries. Returns whether there was work.
+    fn scan_some(&mut self) -> Step<bool> {
+        let Some(scan) = &mut self.expiry_scan else { return Ok(false) };
+        if !scan.step(&mut self.copier)? {
+            self.expiry_scan = None;
+        }
+        Ok(true)
     }
 
     /// Returns the stale slots that move on neither side.
@@ -481,13 +600,19 @@ impl<'a> Follower<'a> {
         ))
     }
 
-    fn show(&mut self, obstacle: Option<String>) {
+    /// Returns the slots that have to be copied or compared as a whole.
+    fn slots_left(&self) -> SlotSet {
         let mut left = self.copier.tracker.stale().clone();
         left.union_with(self.copier.tracker.swept());
         self.shards
             .iter()
             .filter(|shard| shard.has_snapshot())
             .for_each(|shard| left.union_with(shard.slots()));
+        left
+    }
+
+    fn show(&mut self, obstacle: Option<String>) {
+        let left = self.slots_left();
         if left.is_empty() {
             self.copier.handled = 0;
         }

@@ -7,10 +7,10 @@ use super::copy::ask_each;
 use super::fault::{Fault, Step};
 use super::key::Key;
 use super::nodes::{Listing, Node, Side};
-use crate::members::ranges;
+use crate::members::{ranges, read_ranges};
 use resp::Response;
 use serde::{Deserialize, Serialize};
-use slot::{SlotRange, SlotSet};
+use slot::SlotSet;
 use std::collections::BTreeMap;
 
 /// The last slots of a shard that was drained may have a few keys, which come and go by chance.
@@ -105,8 +105,7 @@ impl Lineage {
             likeliest_first.any(|node| self.kinship(node, old) == Kinship::Heir)
         };
         let suspects = self.primaries.iter().filter(|old| !has_heir(old)).filter_map(|old| {
-            let ranges = old.slots.split(' ').filter_map(|range| range.parse().ok());
-            let slots: SlotSet = ranges.flat_map(SlotRange::slots).collect();
+            let slots = read_ranges(&old.slots);
             let kinship =
                 nodes.clone().filter(|node| node.slots.intersects(&slots)).filter_map(closest).max()?;
             Some((slots, kinship))

@@ -13,6 +13,7 @@ use super::Options;
 use super::fault::{Fault, Step};
 use super::lineage::Lineage;
 use super::nodes::{Changes, Info, Listing, Side};
+use super::standby::{self, Checkpoint};
 use super::tally::{Count, Tally, Writers};
 use super::territory;
 use crate::error_codes::code;
@@ -50,11 +51,14 @@ pub struct Marker {
     /// A later run has a higher number.
     run: u64,
     pub lineage: Lineage,
-    /// The libraries and indexes that the source has had. Only these are deleted when it has them no more.
+    /// The libraries, indexes and users that the source has had. Only these are deleted when it has them no more.
     pub definitions: BTreeSet<String>,
     /// Release 0.8 writes none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     tally: Option<Tally>,
+    /// Only a run with `--standby` writes one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checkpoint: Option<Checkpoint>,
     /// The name of the key.
     #[serde(skip)]
     key: String,
@@ -144,6 +148,7 @@ impl Marker {
     /// Returns the marker of a new run after all checks of both sides, and writes nothing.
     pub fn checked(source: &mut Side, target: &mut Side, options: &Options) -> Step<Marker> {
         source.refuse_same(target)?;
+        standby::check_rights(target, options.standby)?;
         let marker = Marker::new(source, target, options)?;
         if !options.allow_empty {
             marker.lineage.check(source, target)?;
@@ -195,6 +200,7 @@ impl Marker {
             is_shared: options.shared,
             run,
             tally: None,
+            checkpoint: earlier.checkpoint.clone().filter(|_| options.standby && !options.replace),
             own,
             replaces: options.replace || options.shared,
             evicted_keys,
@@ -313,6 +319,7 @@ impl Marker {
             found.run == self.run
                 && found.lineage.primaries == self.lineage.primaries
                 && found.definitions == self.definitions
+                && found.checkpoint == self.checkpoint
                 && (self.is_shared || found.tally.is_some_and(|stored| stored.has_come_to(&tally)))
         });
         if !is_current {
@@ -405,10 +412,11 @@ mod tests {
     const VERSION_1: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[{"run_id":"r","replication_id":"i","slots":"0-16383"}]},"definitions":["library l"]}"#;
     const WITH_TALLY: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[]},"definitions":[],"tally":{"writes":{"r":20},"keys":9,"allowed":3,"is_exceeded":false}}"#;
     const WITH_FILTER: &str = r#"{"version":1,"source":"a:6379","filter":{"databases":[5],"matches":["a:*"],"excludes":["a:beat"],"to_database":2},"run":7,"lineage":{"primaries":[]},"definitions":[]}"#;
+    const WITH_CHECKPOINT: &str = r#"{"version":1,"source":"a:6379","run":7,"lineage":{"primaries":[]},"definitions":["user app"],"checkpoint":{"synced_at_ms":1800000000000,"slots_left":0,"has_last_definitions":false,"has_field_expiry":true,"positions":[{"history":"h","offset":90,"database":2,"slots":"0-7 9-16383"}],"holders":[{"run_id":"r","history":"i","offset":40,"slots":"0-16383"}]}}"#;
 
     #[test]
     fn version_1_is_read_whole_and_a_later_one_is_refused() {
-        for sample in [VERSION_1, WITH_TALLY, WITH_FILTER] {
+        for sample in [VERSION_1, WITH_TALLY, WITH_FILTER, WITH_CHECKPOINT] {
             let marker = parse("k", sample.as_bytes()).expect("the sample is valid");
             assert_eq!(serde_json::to_string(&marker).ok().as_deref(), Some(sample));
         }

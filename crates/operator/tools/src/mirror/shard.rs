@@ -11,8 +11,10 @@ use super::copy::{Copier, Load};
 use super::fault::{Fault, Step};
 use super::nodes::{Node, Side};
 use super::report::Report;
+use super::standby::Position;
 use super::tracker::Tracker;
 use crate::client::Address;
+use crate::members::ranges;
 use replication::ReplicationId;
 use slot::SlotSet;
 use std::collections::VecDeque;
@@ -82,26 +84,30 @@ impl Feeding {
     }
 }
 
-fn resting_slots(source: &Side, node: &Node) -> SlotSet {
+pub fn resting_slots(source: &Side, node: &Node) -> SlotSet {
     let mut slots = node.slots.clone();
     slots.difference_with(source.moving());
     slots
 }
 
 impl Shard {
-    pub fn open(source: &Side, node: &Node, feeding: &Feeding) -> Shard {
+    /// Asks a primary for its stream from a position on, or else for a snapshot.
+    pub fn open(source: &Side, node: &Node, feeding: &Feeding, position: Option<&Position>) -> Shard {
+        let history = position.and_then(|position| ReplicationId::parse(position.history.as_bytes()));
+        let stream =
+            position.map_or_else(Stream::default, |position| Stream::at(position.offset, position.database));
         Shard {
             id: node.id.clone(),
             address: node.address.clone(),
             is_ringslot: node.is_ringslot,
             slots: resting_slots(source, node),
             kept_slots: resting_slots(source, node),
-            feed: feeding.open(source, node, None),
+            feed: feeding.open(source, node, history.map(|id| (id, stream.offset))),
             reconnect_after: RECONNECT_AFTER,
             opened: Instant::now(),
             stage: Stage::Connecting,
-            history: None,
-            stream: Stream::default(),
+            history,
+            stream,
             marks: VecDeque::new(),
             reached: None,
             surveyed_offset: None,
@@ -110,6 +116,14 @@ impl Shard {
 
     pub fn slots(&self) -> &SlotSet {
         &self.slots
+    }
+
+    /// Returns how far the stream has been carried, for the slots that are not `unsettled`.
+    pub fn position(&self, unsettled: &SlotSet) -> Option<Position> {
+        let (history, mut slots) = (self.history.filter(|_| !self.has_snapshot())?, self.slots.clone());
+        slots.difference_with(unsettled);
+        let Stream { offset, database, .. } = self.stream;
+        Some(Position { history: history.as_str().into(), offset, database, slots: ranges(&slots) })
     }
 
     pub fn follows(&self, node: &Node) -> bool {
@@ -224,13 +238,13 @@ impl Shard {
             _ if self.opened.elapsed() < self.reconnect_after => return,
             Stage::Stream if self.feed.received().stream.waiting() > 0 => return,
             Stage::Snapshot(_) if self.feed.received().has_whole_snapshot => return,
-            Stage::Stream => tracker.handle_failover(&self.slots, self.stream.offset),
+            // A shard that begins at a checkpoint is unsure of writes, which the next primary may lack.
+            Stage::Stream | Stage::Connecting => tracker.handle_failover(&self.slots, self.stream.offset),
             Stage::Snapshot(_) => {
                 self.reconnect_after = RECONNECT_AT_LATEST.min(self.reconnect_after * 2);
                 self.begin_anew(None, 0, tracker);
             }
             Stage::Events => self.begin_anew(None, 0, tracker),
-            Stage::Connecting => {}
         }
         self.stream = Stream::at(self.stream.offset, self.stream.database);
         self.feed = feeding.open(source, node, self.history.map(|id| (id, self.stream.offset)));
@@ -248,7 +262,12 @@ impl Shard {
     pub fn poll_feed(&mut self, tracker: &mut Tracker, report: &mut Report) -> Step {
         let start = self.feed.received().start.take();
         match start {
-            Some(Start::Continued(id)) => (self.history, self.stage) = (id.or(self.history), Stage::Stream),
+            Some(Start::Continued(id)) => {
+                if id.is_some() && id != self.history {
+                    tracker.handle_failover(&self.slots, self.stream.offset);
+                }
+                (self.history, self.stage) = (id.or(self.history), Stage::Stream)
+            }
             Some(Start::Snapshot(id, offset)) => {
                 if self.history.is_some() {
                     report.note(&format!(

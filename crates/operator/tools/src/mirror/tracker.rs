@@ -46,6 +46,8 @@ struct Tracked {
     dumped: Option<Between>,
     /// The key is not dumped again before this time, so that a large key that changes often does not keep the source busy.
     rests_until_ms: u64,
+    /// While the key is due, the target may lack its writes from this time on.
+    due_since_ms: u64,
 }
 
 pub struct Tracker {
@@ -58,6 +60,8 @@ pub struct Tracker {
     due: BTreeSet<(u64, Key)>,
     bytes: usize,
     most_bytes: usize,
+    /// All writes before this unix time have been judged.
+    judged_to_ms: u64,
 }
 
 impl Tracker {
@@ -71,6 +75,7 @@ impl Tracker {
             due: BTreeSet::new(),
             bytes: 0,
             most_bytes,
+            judged_to_ms: 0,
         }
     }
 
@@ -88,6 +93,22 @@ impl Tracker {
 
     pub fn has_due_keys(&self, slot: Slot) -> bool {
         self.keys.get(&slot).is_some_and(|keys| keys.values().any(|tracked| tracked.dumped.is_none()))
+    }
+
+    /// Returns the slots in which the target may lack a write that has been judged.
+    pub fn unsettled(&self) -> SlotSet {
+        let mut slots: SlotSet = self.keys.keys().copied().filter(|&slot| self.has_due_keys(slot)).collect();
+        slots.union_with(&self.stale);
+        slots.union_with(&self.swept);
+        slots
+    }
+
+    /// Notes that all writes before a unix time have been judged. Returns up to when the target has them all, if that is known.
+    pub fn handle_judged(&mut self, to_ms: u64) -> Option<u64> {
+        self.judged_to_ms = to_ms;
+        let due = self.keys.values().flat_map(BTreeMap::values).filter(|tracked| tracked.dumped.is_none());
+        let synced_ms = due.map(|tracked| tracked.due_since_ms).fold(to_ms, u64::min);
+        (synced_ms > 0 && self.stale.is_empty() && self.swept.is_empty()).then_some(synced_ms)
     }
 
     /// Returns what a write that ends at `offset` means for one of its keys.
@@ -118,8 +139,11 @@ impl Tracker {
     pub fn doubt_key(&mut self, key: Key) {
         let slot = key.slot();
         if !self.stale.contains(slot) {
-            let rests_until_ms = self.remove(&key).map_or(0, |tracked| tracked.rests_until_ms);
-            self.insert(key, Tracked { dumped: None, rests_until_ms });
+            let old = self.remove(&key);
+            let rests_until_ms = old.map_or(0, |old| old.rests_until_ms);
+            let due_since_ms =
+                old.filter(|old| old.dumped.is_none()).map_or(self.judged_to_ms, |old| old.due_since_ms);
+            self.insert(key, Tracked { dumped: None, rests_until_ms, due_since_ms });
             if self.bytes > self.most_bytes {
                 self.doubt_slot(slot);
             }
@@ -148,17 +172,18 @@ impl Tracker {
             (Some(_), Some(dump)) if self.bytes > self.most_bytes / 2 => {
                 self.extend_unsure(key.slot(), dump.after)
             }
-            (Some(old), _) => {
-                self.insert(key, Tracked { dumped, rests_until_ms: rests_until_ms.max(old.rests_until_ms) })
-            }
+            (Some(old), _) => self.insert(
+                key,
+                Tracked { dumped, rests_until_ms: rests_until_ms.max(old.rests_until_ms), ..old },
+            ),
         }
     }
 
     /// Lets the keys that are due be dumped at once.
     pub fn end_rests(&mut self) {
         for (_, key) in self.due.split_off(&(1, Key::new(0, b""))) {
-            self.remove(&key);
-            self.insert(key, Tracked { dumped: None, rests_until_ms: 0 });
+            let old = self.remove(&key).expect("a key that is due is tracked");
+            self.insert(key, Tracked { rests_until_ms: 0, ..old });
         }
     }
 
@@ -166,6 +191,12 @@ impl Tracker {
     pub fn handle_snapshot(&mut self, slots: &SlotSet) {
         self.doubt_slots(slots);
         self.stale.difference_with(slots);
+    }
+
+    /// Notes that the stream of these slots begins again at a checkpoint. The target may have any of its writes up to `offset`.
+    pub fn handle_checkpoint(&mut self, slots: &SlotSet, offset: u64) {
+        self.handle_snapshot(slots);
+        slots.iter().for_each(|slot| self.extend_unsure(slot, offset));
     }
 
     /// Notes that a sweep of these stale slots begins.

@@ -22,6 +22,9 @@ pub struct Expiries {
     /// Unix seconds, rounded up. The table is made with the first expiry. Databases share their cells.
     cells: Vec<u32>,
     hasher: RandomState,
+    /// For each [`Part`], the latest expiry of the keys that this run has not seen, in the same unit.
+    unseen: [u32; 2],
+    has_fields: bool,
 }
 
 impl Expiries {
@@ -31,10 +34,22 @@ impl Expiries {
             self.cells = vec![0; CELLS];
         }
         let cell = self.cell(name, part);
-        self.cells[cell] = self.cells[cell].max(at_ms.div_ceil(1000).try_into().unwrap_or(u32::MAX));
+        self.cells[cell] = self.cells[cell].max(seconds(at_ms));
         if part == Part::Field {
+            self.has_fields = true;
             self.note(name, Part::Key, at_ms);
         }
+    }
+
+    /// Lets all keys count as if they expired at this time, in place of what an earlier call has said.
+    pub fn suspect_all(&mut self, part: Part, at_ms: u64) {
+        self.unseen[part as usize] = seconds(at_ms);
+        self.has_fields |= part == Part::Field;
+    }
+
+    /// Returns whether any field may expire.
+    pub fn has_fields(&self) -> bool {
+        self.has_fields
     }
 
     /// Notes the expiries of a key that is copied whole.
@@ -64,10 +79,15 @@ impl Expiries {
 
     fn latest_ms(&self, name: &[u8], part: Part) -> Option<u64> {
         let seconds = if self.cells.is_empty() { 0 } else { self.cells[self.cell(name, part)] };
+        let seconds = seconds.max(self.unseen[part as usize]).max(self.unseen[Part::Field as usize]);
         (seconds > 0).then(|| u64::from(seconds) * 1000)
     }
 
     fn cell(&self, name: &[u8], part: Part) -> usize {
         self.hasher.hash_one((name, part)) as usize % CELLS
     }
+}
+
+fn seconds(at_ms: u64) -> u32 {
+    at_ms.div_ceil(1000).try_into().unwrap_or(u32::MAX)
 }

@@ -69,6 +69,8 @@ struct Connection {
 pub struct Changes {
     /// The slots that may have lost writes, because their primary has restarted or was replaced.
     pub lost: SlotSet,
+    /// Whether commands may have run in a wrong database, in some of these slots.
+    pub is_spoiled: bool,
     /// The slots that have moved, or are moving.
     pub moved: SlotSet,
     /// A node that has evicted keys.
@@ -320,6 +322,7 @@ impl Side {
             self.guides.rotate_left(1);
         })?;
         let mut changes = changes(&self.nodes, &nodes, [&self.moving, &moving]);
+        changes.is_spoiled = !self.spoiled.is_empty();
         changes.lost.union_with(&std::mem::replace(&mut self.spoiled, SlotSet::new()));
         for (index, node) in nodes.iter().enumerate() {
             node.slots
@@ -576,7 +579,8 @@ impl Node {
 }
 
 fn changes(before: &[Node], now: &[Node], moving: [&SlotSet; 2]) -> Changes {
-    let mut changes = Changes { lost: SlotSet::new(), moved: moving[0].clone(), evicting: None };
+    let mut changes =
+        Changes { lost: SlotSet::new(), is_spoiled: false, moved: moving[0].clone(), evicting: None };
     changes.moved.union_with(moving[1]);
     let mut is_any_gone = false;
     for old in before {
