@@ -1,4 +1,4 @@
-//! Runs the tracker between a modelled source and target, with lag, lost replies, failovers of both sides and too little memory.
+//! Runs the tracker between a modelled source and target, with lag, lost replies, failovers of both sides, restarts and too little memory.
 //! A value is the list of the writes that have made it.
 
 use super::*;
@@ -20,6 +20,18 @@ enum Event {
     Sweep,
     SourceFailsOver,
     TargetLoses(usize),
+    Checkpoint,
+    /// A new run goes on from the checkpoint. The target may have lost all writes since then.
+    Restart {
+        has_lost: bool,
+    },
+}
+
+#[derive(Clone)]
+struct Checkpoint {
+    followed: usize,
+    slots: SlotSet,
+    target: [Vec<u32>; 4],
 }
 
 struct World {
@@ -31,6 +43,7 @@ struct World {
     target: [Vec<u32>; 4],
     /// The next key of the sweep.
     sweep: Option<usize>,
+    checkpoint: Option<Checkpoint>,
 }
 
 fn key(index: usize) -> Key {
@@ -79,11 +92,30 @@ impl World {
             Event::Sweep => self.sweep(),
             Event::SourceFailsOver => {
                 self.stream.truncate(self.followed);
+                self.checkpoint = None;
                 self.tracker.handle_failover(&slots(), self.followed as u64);
             }
             Event::TargetLoses(index) => {
                 self.target[index].pop();
                 self.tracker.doubt_slots(&[key(index).slot()].into_iter().collect());
+                self.checkpoint
+                    .iter_mut()
+                    .for_each(|checkpoint| _ = checkpoint.slots.remove(key(index).slot()));
+            }
+            Event::Checkpoint => {
+                let mut slots = slots();
+                slots.difference_with(&self.tracker.unsettled());
+                self.checkpoint =
+                    Some(Checkpoint { followed: self.followed, slots, target: self.target.clone() });
+            }
+            Event::Restart { has_lost } => {
+                let Some(Checkpoint { followed, slots, target }) = self.checkpoint.clone() else { return };
+                (self.tracker, self.followed, self.sweep) =
+                    (Tracker::new(self.tracker.most_bytes), followed, None);
+                self.tracker.handle_checkpoint(&slots, self.stream.len() as u64);
+                if has_lost {
+                    self.target = target;
+                }
             }
         }
     }
@@ -131,6 +163,8 @@ fn event() -> impl Strategy<Value = Event> {
         16 => any::<(u8, bool)>().prop_map(|(luck, has_run)| Event::Follow { is_answered: luck > 60, has_run }),
         8 => any::<(bool, bool)>().prop_map(|(before, after)| Event::Dump(before, after)),
         16 => Just(Event::Sweep),
+        3 => Just(Event::Checkpoint),
+        1 => any::<bool>().prop_map(|has_lost| Event::Restart { has_lost }),
         1 => Just(Event::SourceFailsOver),
         1 => (0..NAMES.len()).prop_map(Event::TargetLoses),
     ]
@@ -143,7 +177,7 @@ proptest! {
         room in 1..10 * KEY_OVERHEAD,
     ) {
         let tracker = Tracker::new(room);
-        let mut world = World { tracker, stream: Vec::new(), written: 0, followed: 0, target: Default::default(), sweep: None };
+        let mut world = World { tracker, stream: Vec::new(), written: 0, followed: 0, target: Default::default(), sweep: None, checkpoint: None };
         for event in &events {
             world.handle(event);
             prop_assert!(world.tracker.bytes <= room);
@@ -155,4 +189,19 @@ proptest! {
         }
         prop_assert_eq!(&world.target, &world.source_at(world.stream.len()));
     }
+}
+
+#[test]
+fn the_lag_begins_where_the_oldest_key_has_become_due() {
+    let mut tracker = Tracker::new(1 << 20);
+    assert_eq!(tracker.handle_judged(10), None);
+    tracker.handle_snapshot(&SlotSet::full());
+    tracker.doubt_key(key(0));
+    assert_eq!(tracker.handle_judged(20), Some(10));
+    [0, 1].into_iter().for_each(|index| tracker.doubt_key(key(index)));
+    assert_eq!(tracker.handle_judged(30), Some(10));
+    tracker.handle_dump(key(0), Some(Between::default()), 0);
+    assert_eq!(tracker.handle_judged(40), Some(20));
+    tracker.handle_dump(key(1), Some(Between::default()), 0);
+    assert_eq!(tracker.handle_judged(50), Some(50));
 }
