@@ -2,6 +2,7 @@
 
 use ringslot_tests::client::Client;
 use ringslot_tests::cluster::Cluster;
+use ringslot_tests::http;
 use ringslot_tests::mirror::{DEADLINE, MARKER, Mirror};
 use ringslot_tests::nodes::await_in_sync_set;
 use ringslot_tests::process::{freeze, thaw};
@@ -304,7 +305,11 @@ fn no_mirror_changes_a_promoted_standby() {
     promote(&options, 0, "promoted already");
     assert_eq!((run(&standby, "GET a").text(), run(&standby, "INCR n; DBSIZE").integer()), ("own".into(), 2));
 
-    let empty = region("yes").start();
+    let (empty, admin_port) = http::start(region("yes"));
+    let metrics = http::get(admin_port, "/metrics", &[]).body;
+    assert!(
+        metrics.contains("\nringslot_standby 1\n") && metrics.contains("\nringslot_standby_lag_seconds -1\n")
+    );
     promote(&format!("--standby 127.0.0.1:{} --force", empty.port()), 0, "never had a whole copy");
     run(&empty, "SET a 1");
 }
