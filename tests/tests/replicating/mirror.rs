@@ -4,6 +4,7 @@ mod access;
 mod clusters;
 mod data;
 mod ending;
+mod filters;
 mod following;
 mod guards;
 mod hosts;
@@ -12,6 +13,7 @@ mod memory;
 mod other_writers;
 mod planned_steps;
 mod sparing;
+mod standby;
 mod under_load;
 mod writer;
 

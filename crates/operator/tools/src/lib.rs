@@ -8,6 +8,7 @@
 //!     backup    nodes --> snapshot --> an RDB file for each primary, and a manifest
 //!     restore   a backup or a snapshot --> key_reader, native_reader --> RESTORE --> nodes
 //!     mirror    nodes --> a snapshot and the stream behind it, or SCAN and DUMP --> other nodes
+//!     promote   a standby --> its checkpoint --> CONFIG SET standby no
 //!     rebalance, drain: nodes --> a plan --> CLUSTER MIGRATESLOTS --> nodes
 //! ```
 //!
@@ -24,6 +25,7 @@ pub mod check;
 mod client;
 mod error_codes;
 pub mod export;
+mod filter;
 pub mod init;
 mod input;
 mod key_reader;
@@ -34,6 +36,7 @@ mod names;
 mod native_reader;
 mod output;
 mod pipeline;
+mod preview;
 mod progress;
 mod rdb_writer;
 pub mod rebalance;

@@ -7,8 +7,8 @@ mod replay;
 mod spool;
 mod stream;
 
-pub use expiries::Expiries;
+pub use expiries::{Expiries, Part};
 pub use feed::{Feed, Start, Wish};
-pub use replay::{Replay, Seen};
+pub use replay::{Reach, Replay, Seen};
 pub use spool::Room;
 pub use stream::Stream;
