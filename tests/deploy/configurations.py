@@ -36,6 +36,7 @@ STARTERS: list[tuple[str, str, Starter]] = [
         ("scaling", text, "changing.py")
         for text in ["apply", "add-host 10.0.0.4", "remove-host", "--replace", "--cache"]
     ),
+    ("migrating", "add-standby", "changing.py"),
     ("rotating", "--take-secrets", "rotating.py"),
     ("start", "ringslot --port", starters.first_node),
     ("start", "useradd", starters.service),

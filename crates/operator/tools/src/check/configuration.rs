@@ -35,6 +35,9 @@ pub fn risks(config: &Config) -> Vec<&'static str> {
     let admits_nodes = config.masterauth().map_or(is_open, |password| {
         config.users().log_in(config.masteruser().unwrap_or(acl::DEFAULT), password).is_some()
     });
+    // A node that may evict any key has no data that must outlast a crash.
+    let is_cache =
+        config.value(Id::MaxmemoryPolicy).show(Id::MaxmemoryPolicy.directive()).starts_with(b"allkeys");
     let risks = [
         (
             is_reachable && config.is_protected(),
@@ -61,7 +64,7 @@ pub fn risks(config: &Config) -> Vec<&'static str> {
             "The node has no memory limit, and can grow until the kernel kills it. Set maxmemory.",
         ),
         (
-            !config.appendonly() && !config.cluster_witness(),
+            !config.appendonly() && !config.cluster_witness() && !is_cache,
             "A crash loses the writes since the last snapshot. Unless the node is a cache, set appendonly yes.",
         ),
     ];
