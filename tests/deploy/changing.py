@@ -5,6 +5,7 @@ With RINGSLOT_SET_UP=0.8 or 0.9, it begins with the directory that this release 
 
 import os
 import re
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -50,8 +51,7 @@ def set_up(hosts: list[Host], balancer: Host) -> None:
     for host in hosts:
         host.run(block("production", "ringslot check"), SETUP / "hosts" / host.address)
     balancer.run(block("production", "restart haproxy"), SETUP / "balancer")
-    status = f"cd {SETUP}\n{block('production', 'ringslot status').strip()} --no-wait"
-    until("all is well", lambda: failure_of("bash", "-ec", status))
+    until("all is well", lambda: Operator(SETUP, hosts).problems(block("production", "ringslot status")))
 
 
 def a_full_cache_refuses_no_job(operator: Operator, host: Host) -> None:
@@ -96,11 +96,23 @@ def assert_members(hosts: list[Host]) -> None:
             assert set(line.strip('"').split()) == wanted
 
 
+def a_node_that_cannot_write_its_file_changes_no_other(hosts: list[Host]) -> None:
+    operator, file = Operator(shutil.copytree(SETUP, WORK / "copy"), hosts), "/etc/ringslot/ringslot.conf"
+    operator.run("ringslot init add-host 10.0.0.5")
+    hosts[2].run(f"mv {file} {file}.away; mkdir {file}")
+    assert "have their former values" in operator.refusal(page("apply"))
+    hosts[2].run(f"rmdir {file}; mv {file}.away {file}")
+    assert_members(hosts)
+
+
 def hosts_come_and_go(operator: Operator, hosts: list[Host]) -> int:
     """Returns the number of keys that a client has written meanwhile."""
     writer = Writer(connect(url_of("secrets")))
+    outdated = Operator(shutil.copytree(SETUP, WORK / "outdated"), hosts)
+    a_node_that_cannot_write_its_file_changes_no_other(hosts[:3])
     operator.follow(page("add-host 10.0.0.4"))
     operator.apply()
+    assert "has no file for it" in outdated.refusal(page("apply"))
     assert_members(hosts[:4])
     operator.follow(page("remove-host"))
     assert not hosts[0].services

@@ -1,5 +1,6 @@
 """Does what `ringslot init` prints, as an operator would: each step on the machine, and in the folder, that its text names."""
 
+import json
 import re
 import subprocess
 from functools import partial
@@ -7,7 +8,7 @@ from pathlib import Path
 
 from hosts import Host
 from manual import block
-from sandbox import failure_of, run, until
+from sandbox import run, until
 
 ADDRESS = r"10\.\d+\.\d+\.\d+"
 
@@ -48,6 +49,11 @@ class Operator:
         assert done.returncode == 1, done
         return done.stderr
 
+    def problems(self, status: str) -> list[object]:
+        """Returns what a command `ringslot status` finds. All hosts share the processors of one machine, which may be busy."""
+        found = json.loads(self.attempt(f"{status.strip()} --no-wait --json").stdout)
+        return [one for one in found.get("problems", [found]) if one.get("title") != "A core waits for a processor"]
+
     def apply(self, command: str = "") -> None:
         """Repeats `apply`, and does the steps that it names, until none remains."""
 
@@ -78,8 +84,8 @@ class Operator:
                 self.apply(apply)
                 self.folder /= folder
             elif script.startswith("ringslot status"):
-                probe = f"cd {self.folder}\n" + script.replace(" --user", " --no-wait --user")
-                until("all is well", partial(failure_of, "bash", "-ec", probe))
+                for line in script.splitlines():
+                    until("all is well", partial(self.problems, line))
             elif "hosts/HOST" in text:
                 for host in named:
                     output = host.run(script, self.folder / "hosts" / host.address)

@@ -169,10 +169,11 @@ impl Directory {
                 if self.on_disk.contains_key(path) {
                     fs::rename(&place, pending.join(format!("old-{number}")))?;
                 }
-                match self.has(path) {
-                    true => put_in_place(&pending.join(format!("new-{number}")), &place),
-                    false => Ok(remove_empty_folders(&self.root, path)),
+                if self.has(path) {
+                    return put_in_place(&pending.join(format!("new-{number}")), &place);
                 }
+                remove_empty_folders(&self.root, path);
+                Ok(())
             };
             exchange().map_err(|error| format!("cannot write {path}: {error}"))?;
         }

@@ -87,7 +87,7 @@ impl Haproxy {
             |line: &String| word(line, 1).strip_prefix("node")?.split('-').next()?.parse::<u32>().ok();
         let number = u64::from(lines.iter().filter_map(number_of).max().unwrap_or(0)) + 1;
         let copy = |line: &String| {
-            let ending = word(line, 1).ends_with("-dns").then_some("-dns").unwrap_or_default();
+            let ending = if word(line, 1).ends_with("-dns") { "-dns" } else { "" };
             with_word(&with_word(line, 1, &format!("node{number}{ending}")), 2, &place)
         };
         let copies: Vec<String> =

@@ -77,8 +77,8 @@ fn set(look: &mut Look<'_>, changes: &[Changes]) -> Outcome<()> {
         };
         former.push(changes.iter().map(old).collect::<Outcome<_>>()?);
     }
-    for at in 0..changes.len() {
-        if let Err(why) = send(&mut look.running[at], &changes[at]) {
+    for (at, changes) in changes.iter().enumerate() {
+        if let Err(why) = send(&mut look.running[at], changes) {
             let undone =
                 look.running[..=at].iter_mut().zip(&former).map(|(running, former)| send(running, former));
             // The node that has failed may fail again. The others tell whether all is as before.
