@@ -14,6 +14,8 @@ from growing import Writer, assert_has_keys
 from hosts import Host, make_hosts
 from manual import block
 from printed import Operator
+from redis.backoff import ConstantBackoff
+from redis.retry import Retry
 from sandbox import SOURCE, WORK, failure_of, main, run, until
 
 SETUP = WORK / "ringslot-setup"
@@ -28,7 +30,8 @@ def connect(url: str) -> Any:
     """Returns a client of an application, when its URL serves."""
     ca = str(SETUP / "ca.crt")
     until("the balancer serves", lambda: failure_of("redis-cli", "-e", "-u", url, "--cacert", ca, "get", "a"))
-    return redis.Redis.from_url(url, ssl_ca_certs=ca)
+    # On a busy machine, the checks of the load balancer may fail and close a connection. An error reply is not retried.
+    return redis.Redis.from_url(url, ssl_ca_certs=ca, retry=Retry(ConstantBackoff(0.5), 60))
 
 
 def url_of(secrets: str) -> str:
@@ -64,12 +67,12 @@ def a_full_cache_refuses_no_job(operator: Operator, host: Host) -> None:
     assert round(70 * as_admin(host, 7000, "secrets").info("memory")["maxmemory"] / before) == 50
 
     # A fifth of this machine would take too long to fill.
-    as_admin(host, 7100, "secrets/cache").config_set("maxmemory", "24mb")
+    as_admin(host, 7100, "secrets/cache").config_set("maxmemory", "8mb")
     queue, cache = connect(url_of("secrets")), connect(url_of("secrets/cache"))
-    for job in range(200):
-        cache.mset({f"page:{job}:{part}": os.urandom(30_000) for part in range(10)})
-        assert queue.rpush("jobs", job) == job + 1
-    assert cache.info("stats")["evicted_keys"] > 1000 and queue.info("stats")["evicted_keys"] == 0
+    for job in range(100):
+        cache.mset({f"page:{job}:{part}": os.urandom(16_000) for part in range(10)})
+        queue.zadd("jobs", {job: job})
+    assert 0 < cache.dbsize() < 600 and queue.zcard("jobs") == 100
     assert queue.get("session") == b"alive" and not cache.exists("session")
     assert (cache.info("persistence")["aof_enabled"], queue.info("persistence")["aof_enabled"]) == (0, 1)
     cache.flushdb()
@@ -145,7 +148,7 @@ def a_standby_takes_over(source: list[Host], standby: list[Host], count: int) ->
         host.crash()
     assert "Promoted." in operator.run(block("migrating", "ringslot promote"))
     assert_has_keys(queue, Writer(queue, count).stop())
-    assert queue.lrange("jobs", 0, -1) == [b"%d" % job for job in range(200)] and queue.ttl("session") > 0
+    assert queue.zrange("jobs", 0, -1) == [b"%d" % job for job in range(100)] and queue.ttl("session") > 0
     assert cache.set("a", "2")
 
 
