@@ -54,7 +54,7 @@ Examples:
 ";
 
 /// The subcommands that `redis-server` does not have.
-const OWN: [&str; 13] = [
+const OWN: [&str; 14] = [
     "backup",
     "check",
     "cluster",
@@ -65,6 +65,7 @@ const OWN: [&str; 13] = [
     "init",
     "kubernetes-zone",
     "mirror",
+    "promote",
     "rebalance",
     "restore",
     "status",

@@ -4,10 +4,10 @@ use ringslot_tests::client::Client;
 use ringslot_tests::cluster::Cluster;
 use ringslot_tests::http;
 use ringslot_tests::mirror::{DEADLINE, MARKER, Mirror};
-use ringslot_tests::nodes::await_in_sync_set;
+use ringslot_tests::nodes::{await_cluster, await_in_sync_set};
 use ringslot_tests::process::{freeze, thaw};
 use ringslot_tests::program::Program;
-use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::server::{Server, Setup, Stopped};
 use ringslot_tests::tools::{self, Answer};
 use ringslot_tests::values::args;
 use ringslot_tests::wait;
@@ -213,7 +213,7 @@ fn a_mirror_that_is_killed_goes_on_without_a_copy() {
 fn a_checkpoint_does_not_hold_in_another_history() {
     let ([source, standby], [from, to]) = regions();
     let mut mirror = service(&from, &to, &[]).following();
-    run(&source, "DEBUG POPULATE 20; SET a 1; SAVE; SET lost 1");
+    run(&source, "MSET a 1 b 2 c 3; SAVE; SET lost 1");
     await_equal(&mut mirror, &[&source], &[&standby]);
     drop(mirror);
     let source = source.crash().start_again();
@@ -241,7 +241,7 @@ fn a_key_that_expires_early_in_the_standby_is_noticed_after_a_restart() {
 
 #[test]
 fn failovers_of_both_sides_need_no_copy() {
-    let (mut source, mut standby) = (cluster("no", 2), cluster("yes", 2));
+    let (mut source, mut standby) = (cluster("no", 2), cluster("yes", 3));
     let (from, to) = (hosts(&source.servers), hosts(&standby.servers));
     let mut writer = Writer::fill(&Vec::from_iter(&source.servers));
     let mut mirror = service(&from, &to, &[]).following();
@@ -269,11 +269,42 @@ fn failovers_of_both_sides_need_no_copy() {
     drop((writer, source));
     promote(&format!("--standby {to}"), 0, "Promoted. The standby has had all writes of the source up to");
     mirror.fails_with(&["has been promoted"]);
-    standby.restart(2, |replica, _| replica.crash());
+    standby.restart(3, |replica, _| replica.crash());
     for node in &standby.servers {
         wait::until(DEADLINE, || (field(node, "standby") == "0").then_some(()))
             .expect("all nodes are promoted");
     }
+}
+
+#[test]
+fn a_standby_with_one_address_outlasts_a_restart_of_all_its_nodes() {
+    let node = region("yes").with("appendonly", "yes").with("sync-commit", "yes");
+    let (source, mut standby) = ([region("no").start()], Cluster::one_address(&node, 3));
+    let (from, to) = (hosts(&source), hosts(&standby.servers));
+    let mut writer = Writer::fill(&[&source[0]]);
+    let mut mirror = service(&from, &to, &[]).following();
+    for ends_mirror in [false, true] {
+        await_checkpoint(&mut mirror, &standby.primaries());
+        mirror = writer.during(|| {
+            let running = Some(mirror).filter(|_| !ends_mirror);
+            let stopped = Vec::from_iter(standby.servers.drain(..).map(Server::crash));
+            let mirror = running.unwrap_or_else(|| service(&from, &to, &[]));
+            standby.servers.extend(stopped.into_iter().map(Stopped::start_again));
+            await_cluster(&standby.servers);
+            mirror
+        });
+        await_equal(&mut mirror, &[&source[0]], &standby.primaries());
+        println!("{}", mirror.notes());
+    }
+}
+
+#[test]
+fn writes_of_a_drill_do_not_survive_in_the_standby() {
+    let ([source, standby], [from, to]) = regions();
+    run(&source, "MSET a 1 b 2");
+    await_checkpoint(&mut service(&from, &to, &[]).following(), &[&standby]);
+    run(&standby, &format!("CONFIG SET standby no; {}CONFIG SET standby yes", "INCR a; ".repeat(5)));
+    await_equal(&mut service(&from, &to, &[]).following(), &[&source], &[&standby]);
 }
 
 #[test]

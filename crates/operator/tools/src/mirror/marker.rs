@@ -7,6 +7,8 @@
 //!    again, and stops.
 //! 4. A run that is killed leaves the key, and the switch may follow all the same. So the key has a [`Tally`], by which a later run
 //!    notices the writes of applications. With `--shared`, others are meant to write, so there is none.
+//!    With `standby yes`, others cannot write, and a failover or a slot move must not stop the mirror by looking as if they had. There the
+//!    tally only voids the checkpoint, in case someone has turned that directive off for a while.
 //! 5. The key's name and the mirrors beside it are the subject of [`territory`].
 
 use super::Options;
@@ -67,6 +69,9 @@ pub struct Marker {
     outdated: Vec<String>,
     #[serde(skip)]
     is_shared: bool,
+    /// Whether the target refuses the writes of all others.
+    #[serde(skip)]
+    is_guarded: bool,
     #[serde(skip)]
     claim: Claim,
     #[serde(skip)]
@@ -164,7 +169,7 @@ impl Marker {
             }
         }
         let (name, key) = (source.url.name(), territory::key(&target.filter));
-        let found = read(target, &key)?;
+        let (found, is_guarded) = (read(target, &key)?, standby::are_standbys(target));
         let outdated = if found.is_none() {
             territory::refuse_rivals(target, &name, options.replace)?
         } else {
@@ -173,8 +178,11 @@ impl Marker {
         let fresh = now_ms() * 1000 + RandomState::new().hash_one(0) % 1000;
         let run = found.as_ref().map_or(fresh, |found| fresh.max(found.run.saturating_add(1)));
         let earlier = match found {
-            Some(found) if found.has_source(&name) && found.filter == target.filter => {
-                if !options.replace {
+            Some(mut found) if found.has_source(&name) && found.filter == target.filter => {
+                if is_guarded && found.writers(target) == Writers::Others {
+                    found.checkpoint.iter_mut().for_each(|checkpoint| checkpoint.positions.clear());
+                }
+                if !options.replace && !is_guarded {
                     found.check_writers(target, &key, options)?;
                 }
                 Marker { is_resumed: found.source == name, ..found }
@@ -198,11 +206,12 @@ impl Marker {
             key,
             outdated,
             is_shared: options.shared,
+            is_guarded,
             run,
             tally: None,
             checkpoint: earlier.checkpoint.clone().filter(|_| options.standby && !options.replace),
             own,
-            replaces: options.replace || options.shared,
+            replaces: options.replace || options.shared || is_guarded,
             evicted_keys,
             ..earlier
         })
@@ -215,10 +224,14 @@ impl Marker {
         our_set == their_set && ours.split(',').any(|host| theirs.split(',').any(|other| other == host))
     }
 
+    fn writers(&self, target: &Side) -> Writers {
+        let counts = Count::of(target.nodes(), &SlotSet::new());
+        self.tally.as_ref().map_or(Writers::Unknown, |tally| tally.writers(&counts))
+    }
+
     /// Rule 4. Nobody watches a standby, so it goes on unless there is a sign of other writers.
     fn check_writers(&self, target: &mut Side, key: &str, options: &Options) -> Step {
-        let counts = Count::of(target.nodes(), &SlotSet::new());
-        let finding = match self.tally.as_ref().map_or(Writers::Unknown, |tally| tally.writers(&counts)) {
+        let finding = match self.writers(target) {
             Writers::Others => "Other clients have written to the target since an earlier run of the mirror",
             Writers::Unknown if !options.standby => {
                 "The mirror cannot tell whether other clients have written to the target since its earlier run"
@@ -272,8 +285,11 @@ impl Marker {
         // A node that imports slots counts their keys as writes. If the import has just ended, only the next survey shows it.
         let (has_moved, is_alone) =
             (changes.lost.is_empty() && !changes.moved.is_empty(), target.nodes().len() == 1);
-        let is_exceeded =
-            own.blind_surveys == 0 && are_more && !has_moved && (is_alone || !target.is_migrating());
+        let is_exceeded = !self.is_guarded
+            && own.blind_surveys == 0
+            && are_more
+            && !has_moved
+            && (is_alone || !target.is_migrating());
         own.has_others |= is_exceeded && is_alone || own.survey.is_exceeded && !has_moved;
         own.may_have_others = is_exceeded;
         own.survey = Tally::new(&Count::of(target.nodes(), &SlotSet::new()), is_exceeded || own.has_others);
