@@ -139,6 +139,7 @@ def a_new_host_fills_the_gap_in_another_shard(hosts: list[Host]) -> None:
             found.setdefault(node["shard"], []).append(node["address"].partition(":")[0])
         return sorted(found.values(), key=len)
 
+    until("the new node is a replica", lambda: [len(shard) for shard in shards()] != [2, 2, 3])
     operator.follow(f"ringslot init remove-host {shards()[0][0]}")
     assert [len(shard) for shard in shards()] == [2, 2, 2] and "becomes a replica of" in operator.output
 
