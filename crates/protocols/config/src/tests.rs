@@ -97,7 +97,7 @@ fn names_and_defaults_are_those_of_redis() {
                        cf-max-expansions 32\ncf-max-iterations 20\nsearch-timeout 30000\n\
                        ts-chunk-size-bytes 4096\nts-compaction-policy\nts-duplicate-policy block\nts-encoding compressed\n\
                        ts-ignore-max-time-diff 0\nts-ignore-max-val-diff 0\nts-retention-policy 0\n\
-                       admin-port 0\nadmin-bind 127.0.0.1 -::1\nadmin-hosts\nadmin-tls auto\n";
+                       admin-port 0\nadmin-bind 127.0.0.1 -::1\nadmin-hosts\nadmin-tls auto\nstandby no\nstandby-user\n";
     // Directives that 7.0 shows and later versions hide.
     const HIDDEN_SINCE: [&str; 1] = ["aof-disable-auto-gc"];
     // Directives with another value here. That server had them on its command line, or the shell sets them, or Ringslot
