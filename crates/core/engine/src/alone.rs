@@ -16,13 +16,7 @@ use state::clients::Session;
 
 impl Engine {
     /// Runs a command on keys that visits every core elsewhere (DBSIZE, KEYS, FLUSHALL).
-    pub(crate) fn visit_alone(
-        &mut self,
-        session: &mut Session,
-        reply: &mut Reply,
-        args: Args<'_>,
-        found: &Found,
-    ) {
+    pub fn visit_alone(&mut self, session: &mut Session, reply: &mut Reply, args: Args<'_>, found: &Found) {
         if !self.check_tour(session, reply, args, found) {
             return;
         }

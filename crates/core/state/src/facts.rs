@@ -21,7 +21,7 @@ pub use self::bus::BusFacts;
 pub use self::certificates::{CertificateFacts, Certificates};
 pub use self::client_cores::{ClientCores, ClientFlags, MoveCheck};
 pub use self::marked_slots::{MarkedSlots, Marks};
-pub use self::persistence::{AsideFacts, AsideSet, JournalFacts, PersistenceFacts, WriteFacts};
+pub use self::persistence::{AsideFacts, AsideSet, JournalFacts, KeptFacts, PersistenceFacts, WriteFacts};
 pub use self::scale::Scale;
 pub use self::shell::Shell;
 pub use self::start::StartFacts;

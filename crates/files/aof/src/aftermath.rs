@@ -121,8 +121,10 @@ impl Aftermath {
     /// Begins to count the next whole frames.
     fn begin_frames(&mut self) {
         if let Some(next) = self.intact.as_mut().and_then(VecDeque::pop_front) {
+            // Lines with times or ids may stand between whole frames, and are no damage.
+            let end = self.intact.iter().flatten().next().map_or(next.end, |later| later.start);
             self.at = next.start;
-            self.run = Some(Run { start: next.start, end: next.end, reader: Reader::at_record(next.start) });
+            self.run = Some(Run { start: next.start, end, reader: Reader::at_record(next.start) });
         }
     }
 
@@ -143,9 +145,14 @@ impl Aftermath {
     fn end_run(&mut self) {
         let Some(run) = self.run.take() else { return };
         let survey = run.reader.finish();
-        let is_rest_of_transaction = survey.damage.is_some_and(|damage| damage.found == Found::Exec);
-        if survey.commands > 0 && !is_rest_of_transaction {
-            self.valid.push(Valid { range: run.start..survey.valid, commands: survey.commands });
+        let is_rest_of_transaction =
+            self.intact.is_none() && survey.damage.is_some_and(|damage| damage.found == Found::Exec);
+        match self.valid.last_mut() {
+            Some(last) if self.intact.is_some() && last.range.end == run.start => {
+                (last.range.end, last.commands) = (survey.valid, last.commands + survey.commands);
+            }
+            _ if survey.commands == 0 || is_rest_of_transaction => {}
+            _ => self.valid.push(Valid { range: run.start..survey.valid, commands: survey.commands }),
         }
         self.at = survey.valid;
         self.begin_frames();

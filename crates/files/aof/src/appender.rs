@@ -222,6 +222,13 @@ impl Appender {
         (self.rewrites.is_wanted, self.rewrites.started_ms) = (false, Some(now_ms));
     }
 
+    /// Has the time written, unless something else is about to be written, or nothing can be.
+    pub fn want_time(&mut self) {
+        if self.stage != Stage::Wanted && self.fault.is_none() && self.buffer.records.is_empty() {
+            self.buffer.records.push_back(Record::Time);
+        }
+    }
+
     /// Takes the RDB file with the keys at the last cut.
     pub fn handle_base(&mut self, file: PathBuf) {
         self.buffer.end_body();

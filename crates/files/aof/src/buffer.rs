@@ -19,6 +19,8 @@ pub enum Record {
     Body(Vec<u8>, Position),
     /// The history has another name from this offset on.
     History(ReplicationId, u64),
+    /// The time is written, although no command has come.
+    Time,
     /// A new increment begins, at this place of the stream.
     Increment(ReplicationId, u64),
     /// This RDB file has all keys as they were when the last increment began.
@@ -32,7 +34,7 @@ impl Record {
     pub(crate) fn into_file(self) -> Option<PathBuf> {
         match self {
             Record::Base(file) | Record::Leftover(file) => Some(file),
-            Record::Body(..) | Record::History(..) | Record::Increment(..) => None,
+            Record::Body(..) | Record::History(..) | Record::Time | Record::Increment(..) => None,
         }
     }
 }

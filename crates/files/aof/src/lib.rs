@@ -32,7 +32,7 @@
 //! A frame protects the bytes before it. So an empty frame, appended after the last synchronisation, protects a file to
 //! which nothing more is written.
 //!
-//! [`Appender`] decides what a running node writes, fsyncs and rewrites.
+//! [`Appender`] decides what a running node writes, fsyncs and rewrites. [`times`] and [`kept`] let an operator go back to an earlier second.
 
 mod aftermath;
 mod appender;
@@ -41,12 +41,14 @@ mod check;
 mod found;
 pub mod frames;
 pub mod group_commit;
+pub mod kept;
 pub mod manifest;
 mod preamble;
 mod reader;
 mod rewrites;
 mod search;
 mod survey;
+pub mod times;
 mod units;
 mod write_pace;
 mod zeros;

@@ -322,6 +322,12 @@ impl Manifest {
         }
     }
 
+    /// Returns the manifest of the files that a rewrite will replace which began with the last increment.
+    pub fn before_last_increment(&self) -> Manifest {
+        let increments = self.increments[..self.increments.len().saturating_sub(1)].to_vec();
+        Manifest { history: Vec::new(), increments, ..self.clone() }
+    }
+
     /// Returns the files that are to be deleted, and forgets them.
     pub fn take_history(&mut self) -> Vec<File> {
         std::mem::take(&mut self.history)

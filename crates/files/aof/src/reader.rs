@@ -53,6 +53,8 @@ pub enum Piece<'a> {
         /// The offset at which it continues.
         offset: u64,
     },
+    /// A comment between two units, with its end. Only a reader [`with_comments`](Reader::with_comments) gives it out.
+    Comment(&'a [u8]),
 }
 
 /// A piece, with the place of its bytes in the buffer.
@@ -60,6 +62,7 @@ enum Next {
     Rdb(Range<usize>, Option<u64>),
     Commands(Range<usize>, Option<u64>),
     History(ReplicationId, u64),
+    Comment(Range<usize>),
 }
 
 enum State {
@@ -102,6 +105,7 @@ pub struct Reader {
     /// How much of the file was safe on the disk, by what the last frame says.
     synced: u64,
     has_blanks: bool,
+    gives_comments: bool,
     rdb: u64,
     commands: u64,
 }
@@ -127,9 +131,20 @@ impl Reader {
             offset: None,
             synced: 0,
             has_blanks: false,
+            gives_comments: false,
             rdb: 0,
             commands: 0,
         }
+    }
+
+    /// Lets the reader give out comments.
+    pub fn with_comments(self) -> Reader {
+        Reader { gives_comments: true, ..self }
+    }
+
+    /// Returns the offset in the file behind the piece that was given out last.
+    pub fn position(&self) -> u64 {
+        self.at
     }
 
     /// Returns a reader that begins at this offset of the file, where a command or comment begins.
@@ -160,6 +175,7 @@ impl Reader {
         Some(match next {
             Next::Rdb(range, end) => Piece::Rdb { bytes: &self.buffer[range], end },
             Next::History(id, offset) => Piece::History { id, offset },
+            Next::Comment(range) => Piece::Comment(&self.buffer[range]),
             Next::Commands(_, offset) if !self.without_comments.is_empty() => {
                 Piece::Commands { bytes: &self.without_comments, offset }
             }
@@ -218,8 +234,8 @@ impl Reader {
                 State::Records if rest[0] == b'*' => return self.simple_units(),
                 State::Records if rest[0] == b'#' => {
                     let Some(length) = comment(rest)? else { return Ok(None) };
-                    if let Some(history) = self.comment_line(length)? {
-                        return Ok(Some(history));
+                    if let Some(next) = self.comment_line(length)? {
+                        return Ok(Some(next));
                     }
                 }
                 State::Records => return Err(Found::Byte(rest[0])),
@@ -266,8 +282,8 @@ impl Reader {
             line if is_misnamed(line) || (self.is_ours && !is_named(line)) => Err(Found::Frame),
             _ => {
                 self.has_blanks |= is_blank(line);
-                self.pass(length);
-                Ok(None)
+                let range = self.pass(length);
+                Ok(self.gives_comments.then_some(Next::Comment(range)))
             }
         }
     }

@@ -147,6 +147,8 @@ pub const OF_NODE: &[Metric] = &[
     metric("redis_aof_pending_bio_fsync", "aof_pending_bio_fsync", "Whether an fsync of the AOF is under way."),
     metric("redis_aof_delayed_fsync", "aof_delayed_fsync", "Fsyncs of the AOF that took more than two seconds."),
     metric("ringslot_aof_delayed_fsyncs_total", "aof_delayed_fsync", "Fsyncs of the AOF that took more than two seconds."),
+    metric("ringslot_aof_restorable_since_timestamp_seconds", "aof_restorable_since", "The earliest moment that the AOF and the kept ones can restore, in Unix time; 0 without timestamps."),
+    metric("ringslot_aof_kept_bytes", "aof_kept_bytes", "The size of the replaced AOFs that are kept."),
     metric("ringslot_disk_trouble_seconds", "disk_trouble_seconds", "Seconds for which the disk has hung or failed; 0 if it works."),
     metric("ringslot_aside_sets", "aside_sets", "Sets of files that full syncs have put aside, because the primary may lack their writes."),
     metric("ringslot_aside_failures_total", "aside_failures", "Full syncs that have replaced such data without putting it aside."),

@@ -86,7 +86,7 @@ fn names_and_defaults_are_those_of_redis() {
                        hotkeys-sampling-percentage 1\nhotkeys-top-k 16\nhotkeys-window-seconds 1\nio-engine auto\n\
                        locale-collate\nset-max-listpack-entries 128\nset-max-listpack-value 64\nsnapshot-format rdb\n\
                        rdb-unknown-types refuse\nreplay-errors stop\naof-write-before-reply yes\nscript-memory-limit 1073741824\n\
-                       shutdown-redirect-time 3\nrepl-aside-ttl 604800\npromotion-closes-dotnet-clients yes\nrepl-throttling-enabled no\n\
+                       shutdown-redirect-time 3\nrepl-aside-ttl 604800\naof-keep-hours 0\npromotion-closes-dotnet-clients yes\nrepl-throttling-enabled no\n\
                        cluster-replicas-vote auto\ncluster-witness no\ncluster-fast-failover yes\nplain-port 0\ntls-plain-port 0\n\
                        admin-show-values no\ncluster-replace-lost-shards no\ncluster-spread yes\ncluster-stale-failover yes\n\
                        config-cluster no\nmin-active-cores 1\nshutdown-keeps-last-copy no\n\
@@ -462,10 +462,9 @@ fn what_is_set_and_unused_is_told() {
 }
 
 /// For each directive with a missing feature, a value that needs the feature.
-const PROMISES: [(&str, &str); 13] = [
+const PROMISES: [(&str, &str); 12] = [
     ("aof-disable-auto-gc", "yes"),
     ("aof-load-corrupt-tail-max-size", "100"),
-    ("aof-timestamp-enabled", "yes"),
     ("bind-source-addr", "10.0.0.1"),
     ("cluster-announce-client-port", "7000"),
     ("cluster-announce-client-tls-port", "7000"),

@@ -443,6 +443,9 @@ fn persistence(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
         report.field("aof_buffer_length", journal.buffered);
         report.field("aof_pending_bio_fsync", u8::from(journal.is_syncing));
         report.field("aof_delayed_fsync", counters.delayed_fsyncs.get());
+        report.field("aof_restorable_since", facts.kept.restorable_since_s.unwrap_or(0));
+        report.field("aof_kept_count", facts.kept.count);
+        report.field("aof_kept_bytes", facts.kept.bytes);
     }
     if cx.facts.replication.loading {
         loading(report, cx);

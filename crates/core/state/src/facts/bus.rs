@@ -1,6 +1,8 @@
 //! What the thread of the cluster bus shows the cores without a message: whether its replies still hold, and that it runs.
 
+use cluster::RoutingMap;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The signs of the bus.
 #[derive(Debug, Default)]
@@ -11,6 +13,9 @@ pub struct BusFacts {
     lease_until_us: AtomicU64,
     /// The version of the routing map that was the last when the bus went on after a standstill.
     resumed_at: AtomicU64,
+    /// The last routing map with the node's epoch, for the writer of the AOF, and how often they have changed.
+    routing: Mutex<Option<(Arc<RoutingMap>, u64)>>,
+    routing_changes: AtomicU64,
 }
 
 impl BusFacts {
@@ -28,6 +33,26 @@ impl BusFacts {
     /// Returns a number that changes when a map of slots is outdated, or when any other reply is.
     pub fn generation(&self, of_map: bool) -> u64 {
         if of_map { &self.map_changes } else { &self.changes }.load(Ordering::SeqCst)
+    }
+
+    /// Shows the node's epoch, and a new routing map before any core has it.
+    pub fn show_routing(&self, map: Option<&Arc<RoutingMap>>, epoch: u64) {
+        let mut shown = self.routing.lock().unwrap_or_else(PoisonError::into_inner);
+        let changed = shown.as_ref().filter(|(_, old)| *old != epoch).map(|(map, _)| map);
+        if let Some(map) = map.or(changed).cloned() {
+            *shown = Some((map, epoch));
+            self.routing_changes.fetch_add(1, Ordering::SeqCst);
+        }
+    }
+
+    /// Returns what [`BusFacts::show_routing`] has shown last. A standalone node has nothing.
+    pub fn routing(&self) -> Option<(Arc<RoutingMap>, u64)> {
+        self.routing.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns a number that grows with each change of that.
+    pub fn routing_changes(&self) -> u64 {
+        self.routing_changes.load(Ordering::SeqCst)
     }
 
     /// Lets the cores take writes until this time of the boot clock, or without an end.

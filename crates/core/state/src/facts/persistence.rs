@@ -29,10 +29,23 @@ pub struct PersistenceFacts {
     pub journal: Option<JournalFacts>,
     /// The data that full syncs have put aside.
     pub aside: AsideFacts,
+    /// The AOFs that rewrites have replaced.
+    pub kept: KeptFacts,
     /// Why the journal cannot be written.
     pub fault: Option<DiskFault>,
     /// Whether a write to the AOF has hung for long.
     pub is_stalled: bool,
+}
+
+/// The AOFs that `aof-keep-hours` keeps.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct KeptFacts {
+    /// How many they are.
+    pub count: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// The first second of unix time that they and the AOF in use can restore. `None` without `aof-timestamp-enabled`.
+    pub restorable_since_s: Option<u64>,
 }
 
 /// The data that full syncs have put aside.

@@ -35,6 +35,7 @@ pub fn read(file: &[u8], size: usize) -> (Told, Survey) {
                     told.commands.extend_from_slice(bytes);
                     told.offsets.extend(offset);
                 }
+                Piece::Comment(_) => unreachable!("the reader gives out no comments"),
                 Piece::History { id, offset } => told.histories.push((id.to_string(), offset)),
             }
         }

@@ -152,6 +152,7 @@ pub fn start(parts: Parts) -> Result<Bus, Box<dyn Error>> {
     };
     let later = save_at_start(&mut cluster, &file, &parts)?;
     let (first_routing, first_membership) = (cluster.routing_map(), membership_of(&cluster));
+    show_routing(&parts.facts, &cluster, Some(&first_routing));
     // Its sets of slots are large, and a build without optimisation copies a task's state many times on the stack.
     let cluster = Box::new(cluster);
     let executor = spawn_executor("bus", parts.backend, move |cx| run(cx, parts, (cluster, later), file))?;
@@ -213,6 +214,12 @@ fn save_at_start(
         }
     }
     Ok(later)
+}
+
+/// Shows the writer of the AOF the node's epoch, and a new routing map.
+fn show_routing(facts: &NodeFacts, cluster: &Cluster, map: Option<&Arc<RoutingMap>>) {
+    let is_replica = map.map_or_else(|| cluster.routing_map().is_replica, |map| map.is_replica);
+    facts.bus.show_routing(map, if is_replica { cluster.current_epoch() } else { cluster.my_config_epoch() });
 }
 
 /// The executor's state.
@@ -525,8 +532,12 @@ impl Driver {
                 self.begin_lease();
             }
             match output {
-                Output::Save { version, text, fsync } => self.save(version, text, fsync),
+                Output::Save { version, text, fsync } => {
+                    show_routing(&self.facts, &self.cluster, None);
+                    self.save(version, text, fsync);
+                }
                 Output::Routing(map) => {
+                    show_routing(&self.facts, &self.cluster, Some(&map));
                     self.to_all_cores(|| FromControl::Routing(Arc::clone(&map))).await;
                     self.tell_imports(&map).await;
                     self.tell_exports(ForExports::Routing(map)).await;

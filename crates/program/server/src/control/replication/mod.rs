@@ -160,6 +160,12 @@ impl Replication {
         self.has_primary() || self.upstream.borrow().first_primary.is_some()
     }
 
+    /// Returns whether this node gets the stream of a primary.
+    pub fn is_linked(&self) -> bool {
+        let is_up = |primary: &Primary| primary.link == state::replication::LinkState::Connected;
+        self.upstream.borrow().primary.as_ref().is_some_and(is_up)
+    }
+
     /// Returns whether a replica is connected.
     pub fn has_replicas(&self) -> bool {
         !self.downstream.borrow().replicas.is_empty()

@@ -11,6 +11,7 @@ mod aof;
 mod aside;
 mod background;
 mod copy_name;
+mod kept;
 mod loading;
 pub mod places;
 mod rdb;
@@ -26,9 +27,11 @@ pub use self::aof::files::{AofFiles, check_directory};
 pub use loading::{Loading, explain};
 pub use restart::Stored;
 
+use self::aof::times::AofTimes;
 use self::aof::{Aof, Orders};
 use self::aside::Aside;
 use self::copy_name::Naming;
+use self::kept::KeptAofs;
 use self::saves::Saves;
 use super::hub::Base;
 use super::hub::cores::Cores;
@@ -49,6 +52,7 @@ use state::facts::{DiskFault, PersistenceFacts, WriteFacts};
 use std::cell::{Cell, RefCell};
 use std::future::Future;
 use std::rc::Rc;
+use std::sync::Arc;
 
 /// The format in the head of RDB snapshots on disk: that of Redis 7.2 and Valkey 8. The cores write the entries of hashes whose
 /// fields expire in the form of Redis 7.4, and streams with producers in that of Redis 8.6. Servers that do not have such
@@ -79,6 +83,8 @@ pub struct Storage {
     orders: RefCell<Orders>,
     naming: Naming,
     aside: Rc<Aside>,
+    kept: Rc<KeptAofs>,
+    times: Arc<AofTimes>,
     /// The highest log numbers for which an import has waited: to be written, and to be fsynced.
     awaited: Cell<(u64, u64)>,
     /// Wakes the writer of the AOF.
@@ -106,6 +112,8 @@ impl Storage {
             orders: RefCell::default(),
             naming: Naming::default(),
             aside: Rc::new(Aside::new(&base.env)),
+            kept: Rc::default(),
+            times: Arc::new(AofTimes::new(&base.env.node.bus)),
             awaited: Cell::default(),
             to_write: Signal::default(),
             write_worker: Worker::new("journal"),
@@ -133,6 +141,7 @@ impl Storage {
             expired_keys,
             journal: self.aof_facts(),
             aside: self.aside.facts(),
+            kept: self.kept_facts(),
             fault: self.with_appender(|aof| aof.fault()).flatten().map(DiskFault::Journal),
             is_stalled: self.is_stalled(),
         }
@@ -141,8 +150,10 @@ impl Storage {
     /// Begins a save or a rewrite if one is due, and lets the writer of the AOF see whether an fsync is.
     pub fn handle_tick(&self) {
         self.look_at_save_points();
+        self.look_at_time();
         self.wake_writer();
         self.look_at_sets();
+        self.look_at_kept();
         self.look_at_growth();
         self.naming.wake();
         if self.yields_to_replicas() {

@@ -7,7 +7,7 @@
 use super::Storage;
 use super::aof::base::{begin_with_dump, separate_from_dump};
 use super::aof::end::loadable_offset;
-use super::aof::files::{AofFiles, aof_directory, find_manifest, manifest_text};
+use super::aof::files::{aof_directory, find_manifest, manifest_text};
 use super::aof::load::LoadedAof;
 use super::aof::{errno, log_fault};
 use super::places::path;
@@ -24,7 +24,6 @@ use runtime::control::{DataFile, file_length, is_forbidden, lacks_room, modified
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
-use std::sync::Arc;
 
 /// How many bytes at the beginning of a snapshot are read at once to learn its replication offset.
 const HEAD: usize = 4096;
@@ -169,9 +168,8 @@ impl Storage {
     async fn open_aof(self: &Rc<Self>, loaded: Option<LoadedAof>, facts: &Facts) -> io::Result<()> {
         let id = facts.replication_id.as_deref().and_then(|id| ReplicationId::parse(id.as_bytes()));
         let (config, place) = (self.env.config(), (id.unwrap_or_default(), facts.offset.unwrap_or(0)));
-        let was_loaded = loaded.is_some();
+        let (was_loaded, mut files) = (loaded.is_some(), self.new_files());
         let open = move || {
-            let mut files = AofFiles::new(Arc::clone(&config));
             let opened = match loaded {
                 Some(loaded) => {
                     separate_from_dump(&config, &loaded.manifest);

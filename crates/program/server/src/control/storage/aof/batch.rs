@@ -48,7 +48,8 @@ pub fn write_batch(files: &mut AofFiles, mut batch: Batch) -> Written {
     let reached = files.watermark.as_mut().and_then(|watermark| watermark.begin(&batch));
     while let Some(record) = batch.records.front() {
         result = match record {
-            Record::Body(bytes, end) => files.append(bytes, end.offset),
+            Record::Body(bytes, end) => files.append_time().and_then(|()| files.append(bytes, end.offset)),
+            Record::Time => files.append_time(),
             Record::History(id, offset) => files.append_id(*id, *offset),
             Record::Increment(id, offset) => match files.begin_increment((*id, *offset), is_complete) {
                 // The rewrite is given up, and the AOF goes on in the increment that it has.

@@ -37,7 +37,7 @@ fn offset_behind(file: &DataFile, start: u64) -> io::Result<Option<u64>> {
             match piece {
                 Piece::Commands { offset, .. } => reached = offset.or(reached),
                 Piece::History { offset, .. } => reached = Some(offset),
-                Piece::Rdb { .. } => {}
+                Piece::Rdb { .. } | Piece::Comment(_) => {}
             }
         }
     }

@@ -15,9 +15,12 @@
 
 use super::base::{AT_START, temporary_base};
 use super::tail::save_tail;
+use super::times::AofTimes;
+use crate::control::storage::kept;
 use crate::control::storage::places::{in_directory, path};
 use crate::control::storage::watermark::WatermarkFile;
 use aof::manifest::BaseFormat;
+use aof::times::{Behind, Stamper};
 use aof::{Manifest, Survey, frames};
 use canary::{Bug, is_planted};
 use config::{Config, Id};
@@ -41,6 +44,8 @@ pub struct AofFiles {
     /// The increment with a torn end that is not saved yet, and where that end begins.
     torn: Option<(PathBuf, u64)>,
     frame: Vec<u8>,
+    times: Arc<AofTimes>,
+    stamper: Stamper,
     /// With sync commit, the file that tells how far these reach.
     pub watermark: Option<WatermarkFile>,
 }
@@ -103,8 +108,12 @@ fn failed(file: &Path, what: &str, error: io::Error) -> io::Error {
 
 /// Reads the manifest of the AOF, if there is one.
 fn read_manifest(config: &Config) -> io::Result<Option<Manifest>> {
-    let prefix = aof_prefix(config);
-    let file = aof_directory(config).join(path(&Manifest::new(prefix).name()));
+    read_manifest_in(&aof_directory(config), aof_prefix(config))
+}
+
+/// Reads the manifest in a directory, if there is one.
+pub fn read_manifest_in(directory: &Path, prefix: &[u8]) -> io::Result<Option<Manifest>> {
+    let file = directory.join(path(&Manifest::new(prefix).name()));
     let text = unless_missing(read_file(&file)).map_err(|error| failed(&file, "cannot be read", error))?;
     let manifest = text.map(|text| Manifest::parse(prefix, &text)).transpose();
     manifest.map_err(|error| io::Error::other(format!("{}: {error}", file.display())))
@@ -145,7 +154,8 @@ pub fn check_directory(config: &Config) -> io::Result<()> {
     read_manifest(config).map(drop)
 }
 
-fn save_manifest(directory: &Path, manifest: &Manifest) -> Result<(), Failure> {
+/// Replaces the manifest in a directory.
+pub fn save_manifest(directory: &Path, manifest: &Manifest) -> Result<(), Failure> {
     let mut file = DataFile::create(&directory.join(path(&manifest.temporary_name())))?;
     file.append(&manifest.to_text())?;
     file.sync()?;
@@ -153,6 +163,26 @@ fn save_manifest(directory: &Path, manifest: &Manifest) -> Result<(), Failure> {
     // The rename opens the directory, and this may be the last file that the process is allowed.
     drop(file);
     rename_file(&temporary, &directory.join(path(&manifest.name()))).map_err(Failure::Lost)
+}
+
+fn closed() -> Failure {
+    Failure::Lost(io::Error::other("its files are closed"))
+}
+
+/// Appends these lines, and those of `aof-timestamp-enabled` that are due behind them. A failure changes nothing.
+fn append_stamped(
+    file: &mut DataFile,
+    mut lines: Vec<u8>,
+    behind: Behind,
+    stamper: &mut Stamper,
+    times: &AofTimes,
+) -> io::Result<()> {
+    let (mut next, present) = (*stamper, times.present());
+    next.stamp(present, behind, || times.standing(), &mut lines);
+    file.append(&lines)?;
+    *stamper = next;
+    times.handle_stamped(present);
+    Ok(())
 }
 
 impl Open {
@@ -172,13 +202,15 @@ impl Open {
 
 impl AofFiles {
     /// Returns closed files. [`AofFiles::begin_increment`] opens them.
-    pub fn new(config: Arc<Config>) -> AofFiles {
+    pub fn new(config: Arc<Config>, times: Arc<AofTimes>) -> AofFiles {
         AofFiles {
             directory: aof_directory(&config),
             config,
             open: None,
             torn: None,
             frame: Vec::new(),
+            times,
+            stamper: Stamper::default(),
             watermark: None,
         }
     }
@@ -232,7 +264,7 @@ impl AofFiles {
     }
 
     fn open(&mut self) -> Result<&mut Open, Failure> {
-        self.open.as_mut().ok_or_else(|| Failure::Lost(io::Error::other("its files are closed")))
+        self.open.as_mut().ok_or_else(closed)
     }
 
     /// Closes the files if a step has failed in a way that requires it (rule 3).
@@ -255,7 +287,20 @@ impl AofFiles {
 
     /// Appends the name that the history has from here on.
     pub fn append_id(&mut self, id: ReplicationId, offset: u64) -> Result<(), Failure> {
-        self.append_with(|_, line| frames::append_id(id, offset, line))
+        let mut line = Vec::new();
+        frames::append_id(id, offset, &mut line);
+        let file = &mut self.open.as_mut().ok_or_else(closed)?.file;
+        Ok(append_stamped(file, line, Behind::Id, &mut self.stamper, &self.times)?)
+    }
+
+    /// Appends the time and the node's standing, if they have changed.
+    #[inline]
+    pub fn append_time(&mut self) -> Result<(), Failure> {
+        if !self.stamper.is_due(self.times.present()) {
+            return Ok(());
+        }
+        let file = &mut self.open.as_mut().ok_or_else(closed)?.file;
+        Ok(append_stamped(file, Vec::new(), Behind::Frames, &mut self.stamper, &self.times)?)
     }
 
     /// Appends what `write` makes. Its arguments are how much of the file is safe, and an empty buffer.
@@ -347,12 +392,16 @@ impl AofFiles {
         let mut file = DataFile::create(&self.directory.join(path(&manifest.begin_increment().name)))?;
         let mut line = Vec::new();
         frames::append_id(id, offset, &mut line);
-        file.append(&line)?;
+        // If a later step fails, the last increment goes on, and lacks these lines.
+        let (mut stamper, behind) =
+            (self.stamper, if is_named { Behind::Increment } else { Behind::NewData });
+        append_stamped(&mut file, line, behind, &mut stamper, &self.times)?;
         file.sync()?;
         if is_named {
             sync_name(file.path())?;
             save_manifest(&self.directory, &manifest)?;
         }
+        self.stamper = stamper;
         self.open = Some(Open::new(&self.directory, manifest, file));
         Ok(())
     }
@@ -375,6 +424,7 @@ impl AofFiles {
         // What follows the base must not be lost with the old files.
         self.sync()?;
         let mut manifest = self.open()?.manifest.clone();
+        self.keep(&manifest.before_last_increment());
         let last = manifest.increments().last().map_or(0, |last| last.sequence);
         let base = self.directory.join(path(&manifest.complete_rewrite(BaseFormat::Rdb, last).name));
         // The rename also brings the name of the last increment to the disk.
@@ -387,6 +437,18 @@ impl AofFiles {
         self.delete_history(&mut manifest);
         self.open = self.open.take().map(|open| Open::new(&self.directory, manifest, open.file));
         Ok(())
+    }
+
+    /// Keeps the files that a new base is about to replace, if `aof-keep-hours` says so. The rewrite counts for more, and goes on after a failure.
+    fn keep(&self, replaced: &Manifest) {
+        if self.times.keeps()
+            && !replaced.increments().is_empty()
+            && let Err(error) = kept::files::keep(&self.config, replaced)
+        {
+            tracing::warn!(
+                "The AOF that this rewrite replaces cannot be kept, so its moments cannot be restored: {error}"
+            );
+        }
     }
 
     /// Deletes the files that a new base has replaced. A failure costs space and no data: with and without these files, the

@@ -146,6 +146,7 @@ impl Loading {
                     Piece::History { id, offset } => {
                         (facts.replication_id, facts.offset) = (Some(id.to_string()), Some(offset));
                     }
+                    Piece::Comment(_) => {}
                     Piece::Rdb { bytes, end } => {
                         let is_first = self.with_load(|load| load.loader.is_none());
                         if is_first {

@@ -16,6 +16,7 @@ mod fsync;
 pub mod load;
 mod rewrite;
 mod tail;
+pub mod times;
 mod writer;
 
 use self::files::{AofFiles, aof_directory, manifest_text};
@@ -32,6 +33,7 @@ use std::cell::RefMut;
 use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 
 /// An AOF that is turned on.
 pub struct Aof {
@@ -123,6 +125,8 @@ impl Storage {
         self.orders.borrow_mut().turns += 1;
         self.env.operations.push(Operation::TurnAof);
         self.aside.handle_config();
+        self.kept.handle_config();
+        self.configure_times();
         self.feed_commit_point();
         self.wake_writer();
     }
@@ -176,7 +180,7 @@ impl Storage {
         self.holds.hold(HeldFor::Aof).await;
         let was_complete = self.with_appender(|aof| aof.was_complete()).unwrap_or(false);
         self.end_aof().await;
-        self.start_aof(Appender::wanted(was_complete), AofFiles::new(self.env.config()), false);
+        self.start_aof(Appender::wanted(was_complete), self.new_files(), false);
         self.holds.release(HeldFor::Aof);
         self.snapshots.consider();
     }
@@ -207,8 +211,15 @@ impl Storage {
             aof.is_single &= is_single;
             return;
         }
-        self.start_aof(Appender::wanted(false), AofFiles::new(self.env.config()), is_single);
+        self.start_aof(Appender::wanted(false), self.new_files(), is_single);
         self.snapshots.consider();
+    }
+
+    /// Returns the files of an AOF that is about to begin.
+    pub(super) fn new_files(&self) -> AofFiles {
+        self.configure_times();
+        self.show_role();
+        AofFiles::new(self.env.config(), Arc::clone(&self.times))
     }
 
     /// Begins to write an AOF.

@@ -69,6 +69,7 @@ enum Outcome {
 impl Storage {
     /// Tells the commit point how far the AOF is. Has to be called when that, the configuration or the role has changed.
     pub fn feed_commit_point(&self) {
+        self.show_role();
         let durability = self.durability();
         // The clients of a former primary must not wait for a disk that hangs: its successor serves.
         let gives_up = self.replication.get().has_primary() && self.is_stalled();
