@@ -49,7 +49,6 @@ STARTERS: list[tuple[str, str, Starter]] = [
     ("reference/access", "--tls-port", starters.tls),
     ("reference/clients", "sentinel monitor", starters.sentinel),
     ("recovering", "--daemonize yes --user", "rotating.py"),
-    ("recovering", "--dir flushed", starters.flush_undone),
 ]
 # The nodes mostly wait for each other.
 AT_A_TIME = 6

@@ -5,12 +5,14 @@ import json
 import re
 import secrets
 import ssl
+import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import redis
 from hosts import Host, make_hosts
-from manual import example
+from manual import block, example
 from sandbox import SOURCE, WORK, failure_of, main, run, until
 
 
@@ -58,6 +60,39 @@ def a_witness_and_a_balancer_on_a_host(hosts: list[Host]) -> None:
     browser.addheaders = [("Authorization", "Basic " + base64.b64encode(login).decode())]
     assert len(json.load(browser.open("https://10.0.0.1:9121/api/nodes"))["nodes"]) == 3
     assert b"\nringslot_witness 1" in browser.open("https://10.0.0.3:9121/metrics").read()
+    mistakes_are_undone(hosts[0], folder, redis.Redis.from_url(url, ssl_ca_certs=ca))
+
+
+def mistakes_are_undone(host: Host, folder: Path, application: redis.Redis) -> None:
+    """Runs the guide's commands after a FLUSHALL and after a bad deploy, while an application writes."""
+    login = "export REDISCLI_AUTH=$(cat secrets/admin.password)\n"
+    undo_flush = block("recovering", "--before-flush")
+    application.mset({f"key:{number}": number for number in range(1000)})
+    flush = "for h in 10.0.0.1 10.0.0.2; do redis-cli -h $h -p 7000 --tls --cacert ca.crt --user admin flushall; done"
+    assert "OK" in host.run(login + flush, folder) and application.dbsize() == 0
+    with ThreadPoolExecutor() as pool:
+        restore, writes = pool.submit(host.run, login + undo_flush, folder), 0
+        while writes == 0 or not restore.done():
+            writes += 1
+            assert application.incr("meanwhile") == writes
+        restore.result()
+    assert application.mget(f"key:{number}" for number in range(1000)) == [b"%d" % number for number in range(1000)]
+
+    carts = redis.Redis(
+        connection_pool=redis.ConnectionPool(
+            application.connection_pool.connection_class, **application.connection_pool.connection_kwargs | {"db": 5}
+        )
+    )
+    carts.mset({"cart:1": "good", "session:1": "open"})
+    moment = int(time.time()) + 1
+    until("the next second has passed", lambda: time.time() < moment + 1)
+    carts.mset({"cart:1": "bad", "session:1": "ended"})
+    dry_run = (
+        login + undo_flush.splitlines()[0] + "\n" + block("recovering", "--at 14:02").replace("14:02", f"@{moment}")
+    )
+    for commands, cart in [(dry_run, b"bad"), (dry_run.replace("--dry-run", ""), b"good")]:
+        host.run(commands, folder)
+        assert carts.mget("cart:1", "session:1") == [cart, b"ended"]
 
 
 def three_shards_with_names_outlast_a_host(hosts: list[Host]) -> None:

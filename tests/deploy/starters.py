@@ -177,23 +177,6 @@ def files_set_aside(one: Example) -> None:
     assert primary.ask("mget", "kept", "lost").split() == ["value", "value"]
 
 
-def flush_undone(one: Example) -> None:
-    node = start_node(Host(1), "protected-mode no\nappendonly yes\n")
-    group = "xgroup create jobs workers 0 mkstream"
-    for command in ["set lost value", "set count 5", group, "flushall", "incr count", group]:
-        assert node.ask(*command.split()) in ["OK", "1"], command
-    assert node.host.run(without_ssh(block("recovering", "scp -r"))) == "1\n"
-    (file,) = WORK.glob("flushed/appendonlydir/*.incr.aof")
-    before, _, after = file.read_bytes().partition(b"*1\r\n$8\r\nflushall\r\n")
-    earlier, _, frame = before.rpartition(b"#RS:")
-    file.write_bytes(earlier + frame.partition(b"\n")[2] + after)
-    node.host.run(example("recovering", "inline", "ringslot check flushed").text)
-    in_a_terminal(node.host, one.text)
-    await_success(node.host, "redis-cli -p 7999 get count | grep 6")
-    node.host.run(block("recovering", "flushed/backup").replace(":7000", ":6379"))
-    assert node.ask("mget", "lost", "count").split() == ["value", "6"]
-
-
 def standby(one: Example) -> None:
     source, target = (start_node(host, "protected-mode no\n") for host in hosts(2))
     target.host.run("ip address add 10.1.0.1/24 dev eth0")

@@ -137,6 +137,34 @@ fn a_full_disk_stops_the_journal_until_there_is_space() {
 
 #[test]
 #[ignore = "needs namespaces: make test-all"]
+fn kept_aofs_leave_half_of_the_disk_free_and_give_way_to_other_files() {
+    with_own_mounts(|| {
+        let disk = Disk::mount(16);
+        let setup = disk.setup().with("appendonly", "yes").with("aof-timestamp-enabled", "yes");
+        let server = setup.with("aof-keep-hours", "24").start();
+        let mut client = server.client();
+        let await_field = |field: &str, is_right: &dyn Fn(usize) -> bool| {
+            wait::until_ok(field, PATIENCE, || {
+                let value = info(&mut server.client(), "persistence", field);
+                is_right(value.parse().expect("a number")).then_some(()).ok_or(value)
+            })
+        };
+        for rewrites in 1..=20 {
+            write(&mut client, 0..MIB / VALUE / 2);
+            client.call(&["BGREWRITEAOF"]);
+            await_field("aof_rewrites", &|done| done == rewrites);
+            std::thread::sleep(std::time::Duration::from_millis(200));
+        }
+        await_field("aof_kept_bytes", &|bytes| (6 * MIB..=8 * MIB).contains(&bytes));
+        server.await_log("only half of the free disk space");
+        disk.occupy(6 * MIB);
+        await_field("aof_kept_bytes", &|bytes| (3 * MIB..=5 * MIB).contains(&bytes));
+        write(&mut client, 0..MIB / VALUE);
+    });
+}
+
+#[test]
+#[ignore = "needs namespaces: make test-all"]
 fn what_was_accepted_before_the_disk_was_full_survives_a_crash() {
     with_own_mounts(|| {
         let disk = Disk::mount(8);

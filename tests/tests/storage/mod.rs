@@ -7,6 +7,7 @@ mod check;
 mod cli_backups;
 mod disks;
 mod disordered_set;
+mod earlier;
 mod expiring_sources;
 mod full_voters;
 mod moments;

@@ -129,6 +129,8 @@ pub struct Signs {
     pub aof_fails: bool,
     pub aof_rewrite_fails: bool,
     pub snapshot_fails: bool,
+    /// How many seconds `ringslot restore --at` can go back with the files of the node.
+    pub restorable_s: Option<u64>,
     /// The node's own judgement of its health. Other servers tell none.
     pub health: String,
     /// The kinds of background jobs that make no progress.
@@ -189,6 +191,9 @@ impl Figures {
                 databases: info.with_numbers("db").map(|(db, _)| db.into()).collect(),
                 offset: info.number(if is_replica { "slave_repl_offset" } else { "master_repl_offset" }),
                 maxclients: info.number("maxclients"),
+                restorable_s: Some(info.number::<u64>("aof_restorable_since"))
+                    .filter(|&since| since > 0)
+                    .map(|since| (info.number::<u64>("server_time_usec") / 1_000_000).saturating_sub(since)),
                 resident_memory: info.number("used_memory_rss"),
                 system_memory: ["total_system_memory", "container_memory_limit"]
                     .map(|field| info.number(field))

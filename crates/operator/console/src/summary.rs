@@ -54,6 +54,7 @@ struct Row {
     clients: Option<u64>,
     ops_per_second: Option<u64>,
     version: Option<String>,
+    restorable_seconds: Option<u64>,
     waits: Vec<Wait>,
     stops: Option<Stops>,
 }
@@ -118,6 +119,7 @@ impl Row {
             clients: figures.map(|it| it.clients),
             ops_per_second: figures.map(|it| it.ops_per_s),
             version: figures.map(|it| format!("{} {}", it.product, it.version)),
+            restorable_seconds: figures.and_then(|it| it.signs.restorable_s),
             waits: figures.map(|it| it.waits.clone()).unwrap_or_default(),
             stops: figures.and_then(|it| it.stops.clone()),
         }

@@ -56,6 +56,7 @@ pub struct KeyReader {
     file: FileReader,
     value: ValueReader,
     importing: Box<SlotSet>,
+    shows_imports: bool,
 }
 
 /// Reads the value of one key after the other.
@@ -78,12 +79,22 @@ impl KeyReader {
             key: Vec::new(),
             is_done: true,
         };
-        KeyReader { file: FileReader::new(LONGEST_STRING), value, importing: Box::new(SlotSet::new()) }
+        KeyReader {
+            file: FileReader::new(LONGEST_STRING),
+            value,
+            importing: Box::new(SlotSet::new()),
+            shows_imports: false,
+        }
     }
 
     /// Lets the reader leave out what this server does not have. `known` is what an inspector has left out of the file.
     pub fn leave_out(self, known: LeftOut) -> KeyReader {
         KeyReader { file: self.file.leave_out(known), ..self }
+    }
+
+    /// Lets the reader show the keys of slots that were still moving, too.
+    pub fn with_imports(self) -> KeyReader {
+        KeyReader { shows_imports: true, ..self }
     }
 
     /// Returns what was left out so far.
@@ -103,7 +114,7 @@ impl KeyReader {
 
     /// Reads the next bytes. After an error the reader must not be used again.
     pub fn handle_bytes(&mut self, bytes: &[u8], visit: &mut Visit<'_>) -> Result<(), Stop> {
-        let KeyReader { file, value, importing } = self;
+        let KeyReader { file, value, importing, shows_imports } = self;
         file.feed(bytes);
         while let Some(piece) = file.next_piece().map_err(Stop::Damaged)? {
             let visited = match piece {
@@ -117,7 +128,9 @@ impl KeyReader {
                     }
                     visit(Found::Fact { name: &name, value: &value })
                 }
-                Piece::Entry { key, .. } if importing.contains(slot::slot_of(&key)) => Ok(()),
+                Piece::Entry { key, .. } if !*shows_imports && importing.contains(slot::slot_of(&key)) => {
+                    Ok(())
+                }
                 Piece::Function(code) => visit(Found::Library(&code)),
                 Piece::Entry { database, family, key, bytes, is_whole } => {
                     let head = value.begin(database, family, &key);

@@ -7,6 +7,7 @@
 //!     export    node  --> snapshot --> an RDB file --> rdb_writer, if it has to be of another version
 //!     backup    nodes --> snapshot --> an RDB file for each primary, and a manifest
 //!     restore   a backup or a snapshot --> key_reader, native_reader --> RESTORE --> nodes
+//!               AOFs with times --> a replay up to a moment ------------'
 //!     mirror    nodes --> a snapshot and the stream behind it, or SCAN and DUMP --> other nodes
 //!     rebalance, drain: nodes --> a plan --> CLUSTER MIGRATESLOTS --> nodes
 //! ```
@@ -33,6 +34,7 @@ mod members;
 pub mod mirror;
 mod names;
 mod native_reader;
+mod offline;
 mod output;
 mod pipeline;
 mod preview;

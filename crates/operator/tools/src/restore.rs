@@ -1,4 +1,4 @@
-//! `ringslot restore`: writes a backup or a snapshot into a cluster of any number of primaries, or into a single node.
+//! `ringslot restore`: writes a backup, a snapshot or an earlier [`moment`] into a cluster of any number of primaries, or into a single node.
 //!
 //! ```text
 //!     source: are all files whole? --> is the target empty? --> keys, file by file --> writers, each with some slots
@@ -18,6 +18,7 @@ pub(crate) mod abilities;
 mod definitions;
 pub(crate) mod large;
 mod losses;
+mod moment;
 mod outcome;
 pub(crate) mod payloads;
 mod source;
@@ -44,11 +45,17 @@ use writer::{Target, Writers};
 /// Options of `ringslot restore`.
 #[derive(Debug, clap::Args)]
 pub struct Options {
-    /// The directory that `ringslot backup` has written, or an RDB file such as dump.rdb
-    #[arg(long, value_name = "PATH")]
-    from: PathBuf,
+    /// The directory that `ringslot backup` has written, or an RDB file such as dump.rdb. For an earlier moment, the data
+    /// directories of the nodes, or a directory with copies of them
+    #[arg(long, value_name = "PATH", num_args = 1.., required = true)]
+    from: Vec<PathBuf>,
     /// Seed nodes of the cluster, or a standalone node; the first one that answers names the other nodes
-    #[arg(long, value_name = "HOST:PORT,..", value_delimiter = ',', required = true)]
+    #[arg(
+        long,
+        value_name = "HOST:PORT,..",
+        value_delimiter = ',',
+        required_unless_present = "list_flushes"
+    )]
     to: Vec<Address>,
     /// Allow nodes that are not empty, and overwrite existing keys of the same name
     #[arg(long, conflicts_with = "merge")]
@@ -66,13 +73,27 @@ pub struct Options {
     access: Access,
     #[command(flatten)]
     filter: Filter,
+    #[command(flatten)]
+    moment: moment::Options,
 }
 
-/// Restores the backup. Returns a failure if something could not be written.
-pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
+/// Restores the backup. Returns a failure if something could not be written. The machine can spare `available` bytes of memory.
+pub fn run(options: &Options, available: u64) -> Result<ExitCode, Box<dyn Error>> {
+    if options.moment.list_flushes {
+        let is_whole = moment::list_flushes(&options.from, &Progress::with_lines())?;
+        return Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+    }
     let login = options.access.login()?;
     let (filter, progress) = (options.filter.checked()?, Progress::with_lines());
-    let mut files = Source::find(&options.from, &progress)?;
+    let mut files = match &options.from[..] {
+        from if options.moment.is_chosen() => {
+            // A wrong address or password should not show only after a long replay.
+            target_nodes(&options.to, &login)?;
+            options.moment.find(from, available, &progress)?.into_iter().map(Source::of_moment).collect()
+        }
+        [from] => Source::find(from, &progress)?,
+        _ => return Err("--from takes several paths only with --at or --before-flush.".into()),
+    };
     if !options.replace {
         files.reverse();
     }

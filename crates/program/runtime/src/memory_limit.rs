@@ -24,6 +24,8 @@ struct Version {
     usual_mount: &'static str,
     /// Each file of a group that has a limit, with the text in front of the number.
     limits: [(&'static str, &'static str); 2],
+    /// The text in `memory.stat` in front of the memory that the kernel cannot take back.
+    used: &'static str,
 }
 
 /// `memory.stat` also tells of the groups above, which a container cannot see.
@@ -31,20 +33,34 @@ const FIRST: Version = Version {
     file_system: "cgroup",
     usual_mount: "/sys/fs/cgroup/memory",
     limits: [("memory.limit_in_bytes", ""), ("memory.stat", "hierarchical_memory_limit ")],
+    used: "total_rss ",
 };
 /// Above `memory.high` the kernel slows a process down until it hardly runs.
 const SECOND: Version = Version {
     file_system: "cgroup2",
     usual_mount: "/sys/fs/cgroup",
     limits: [("memory.max", ""), ("memory.high", "")],
+    used: "anon ",
 };
+
+/// Whether the limits are wanted, or what the processes have left of them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wanted {
+    Limits,
+    Left,
+}
+
+/// Returns how much more memory this process could take before the machine or its control group runs out.
+pub fn available() -> u64 {
+    MemoryLimits::read(Wanted::Left, |file| std::fs::read(file).ok()).usable()
+}
 
 impl MemoryLimits {
     /// Asks the system. A simulated host has no limit.
     pub fn find() -> MemoryLimits {
         let is_real = simulated::here().is_none();
         let is_read = |file: &Path| is_real || file.ends_with("meminfo");
-        MemoryLimits::read(|file| is_read(file).then(|| std::fs::read(file).ok()).flatten())
+        MemoryLimits::read(Wanted::Limits, |file| is_read(file).then(|| std::fs::read(file).ok()).flatten())
     }
 
     /// Returns the lowest one.
@@ -56,16 +72,17 @@ impl MemoryLimits {
             .unwrap_or(0)
     }
 
-    fn read(bytes_of: impl Fn(&Path) -> Option<Vec<u8>>) -> MemoryLimits {
+    fn read(wanted: Wanted, bytes_of: impl Fn(&Path) -> Option<Vec<u8>>) -> MemoryLimits {
         let text = |file: &Path| String::from_utf8_lossy(&bytes_of(file).unwrap_or_default()).into_owned();
         let [memory, limits, groups, mounts] =
             ["/proc/meminfo", "/proc/self/limits", "/proc/self/cgroup", "/proc/self/mountinfo"]
                 .map(|file| text(Path::new(file)));
-        let container = groups.lines().filter_map(|line| limit_of_group(line, &mounts, text)).min();
+        let container = groups.lines().filter_map(|line| limit_of_group(line, &mounts, wanted, text)).min();
         let space =
             ["Max address space", "Max data size"].iter().filter_map(|name| number(&limits, name)).min();
         MemoryLimits {
-            machine: number(&memory, "MemTotal:").map_or(0, |kib| kib * 1024),
+            machine: number(&memory, if wanted == Wanted::Limits { "MemTotal:" } else { "MemAvailable:" })
+                .map_or(0, |kib| kib * 1024),
             container: container.unwrap_or(0),
             process: space.map_or(0, |bytes| bytes.saturating_sub(RESERVED).max(bytes / 4)),
         }
@@ -79,7 +96,7 @@ fn number(text: &str, name: &str) -> Option<u64> {
 }
 
 /// Returns the lowest limit of the group in a line of /proc/self/cgroup, and of the groups above it.
-fn limit_of_group(line: &str, mounts: &str, text: impl Fn(&Path) -> String) -> Option<u64> {
+fn limit_of_group(line: &str, mounts: &str, wanted: Wanted, text: impl Fn(&Path) -> String) -> Option<u64> {
     let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
     let version = match controllers {
         "" => SECOND,
@@ -100,8 +117,12 @@ fn limit_of_group(line: &str, mounts: &str, text: impl Fn(&Path) -> String) -> O
         let groups = Path::new(group).strip_prefix(root).into_iter().flat_map(Path::ancestors);
         groups.map(move |group| Path::new(mount).join(group))
     });
-    let limits =
-        directories.flat_map(|it| version.limits.map(|(file, name)| number(&text(&it.join(file)), name)));
+    let limits = directories.flat_map(|it| {
+        let used =
+            (wanted == Wanted::Left).then(|| number(&text(&it.join("memory.stat")), version.used)).flatten();
+        let less_used = |limit: u64| used.map_or(limit, |used| limit.saturating_sub(used).max(1));
+        version.limits.map(|(file, name)| number(&text(&it.join(file)), name).map(less_used))
+    });
     limits.flatten().min()
 }
 
@@ -112,7 +133,7 @@ mod tests {
     fn limits(groups: &str, files: &[(&str, &str)]) -> MemoryLimits {
         let system =
             [("/proc/self/cgroup", groups), ("/proc/meminfo", "MemTotal:       4 kB\nMemFree: 1 kB")];
-        MemoryLimits::read(|path| {
+        MemoryLimits::read(Wanted::Limits, |path| {
             let is_it = |(name, _): &&(&str, &str)| Path::new("/sys/fs/cgroup").join(name) == path;
             files.iter().chain(&system).find(is_it).map(|(_, text)| format!("{text}\n").into_bytes())
         })

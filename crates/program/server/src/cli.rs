@@ -222,7 +222,7 @@ fn own(mut args: Vec<OsString>) -> Result<ExitCode, Box<dyn Error>> {
         OwnCommand::Doctor(options) => doctor_report::run(&options),
         OwnCommand::Health(options) => Ok(health::command::run(&options)),
         OwnCommand::Backup(options) => backup::run(&options),
-        OwnCommand::Restore(options) => restore::run(&options),
+        OwnCommand::Restore(options) => restore::run(&options, runtime::memory_limit::available()),
         OwnCommand::Mirror(options) => mirror::run(&options),
         OwnCommand::Export(options) => export::run(&options),
         OwnCommand::Check(options) => match options.configuration() {

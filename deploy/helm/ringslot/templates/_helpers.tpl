@@ -86,7 +86,10 @@ cluster-stale-failover no
 {{- if include "ringslot.lastCopySeconds" . | int }}
 shutdown-keeps-last-copy yes
 {{- end }}
-{{- if not .Values.persistence.enabled }}
+{{- if .Values.persistence.enabled }}
+aof-timestamp-enabled yes
+aof-keep-hours 24
+{{- else }}
 cluster-replace-lost-shards yes
 {{- end }}
 {{- with .Values.maxmemoryPercent }}

@@ -24,6 +24,7 @@ impl fmt::Display for Summary {
         if !self.nodes.is_empty() {
             write_table(f, &self.nodes)?;
         }
+        write_reach(f, &self.nodes)?;
         write_waits(f, &self.nodes)?;
         for finding in &self.problems {
             let severity = match finding.problem.severity {
@@ -75,6 +76,19 @@ fn write_waits(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
         }
     }
     Ok(())
+}
+
+/// Writes how far back the AOFs of all shards reach. Each shard counts with the node whose files are the oldest.
+fn write_reach(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
+    let has_shards = rows.iter().any(|row| row.shard.is_some());
+    let shards =
+        rows.chunk_by(|a, b| a.shard == b.shard).filter(|shard| shard[0].shard.is_some() == has_shards);
+    let reach =
+        shards.map(|shard| shard.iter().filter_map(|row| row.restorable_seconds).max()).min().flatten();
+    reach.map_or(Ok(()), |seconds| {
+        let (hours, minutes) = (seconds / 3600, seconds / 60 % 60);
+        writeln!(f, "\n`ringslot restore --at` can go back {hours} h {minutes} min.")
+    })
 }
 
 fn cells(row: &Row) -> [String; COLUMNS.len()] {

@@ -3,16 +3,14 @@
 //! Each command is run on empty databases, so the check needs no memory for the data. That finds unknown commands and
 //! options, and damaged payloads. A command that fails only because of the data is found when a node starts.
 
+use crate::offline::{self, Splitter};
 use aof::{Piece, Reader};
+use commands::Run;
 use commands::problems::Problem;
-use commands::{Now, Run, Table};
 use engine::{Engine, How, Input};
 use indicatif::ProgressBar;
-use keyspace::Keyspace;
-use resp::{Args, Limits, Partial, Reply};
-use state::clients::{ReplyMode, Session};
-use state::facts::CoreFacts;
-use state::statistics::Totals;
+use resp::{Args, Reply};
+use state::clients::Session;
 use std::error::Error;
 use std::fs::File;
 use std::io::Read;
@@ -21,8 +19,6 @@ use std::sync::Arc;
 
 /// Bytes that are read at once.
 const PIECE: usize = 1 << 20;
-/// Commands that are parsed at once.
-const CHUNK: usize = 1024;
 /// Steps of freeing after each piece: more than its commands can leave.
 const FREE_STEPS: usize = usize::MAX;
 /// Parts of the errors that depend on the keys of a node, or on its number of databases.
@@ -52,13 +48,7 @@ struct Trial {
 
 impl Trial {
     fn new() -> Trial {
-        let config = config::Config::default();
-        let databases = config.usable_databases();
-        let keyspace = Keyspace::new(keyspace::Setup { core: 0, cores: 1, databases, hash_seed: 1 });
-        let totals =
-            Totals { by_command: vec![Default::default(); Table::standard().len()], ..Totals::default() };
-        let facts = CoreFacts { totals, ..CoreFacts::default() };
-        let engine = Engine::new(Arc::new(config), keyspace, facts, 1, Now { unix_us: 0 });
+        let engine = offline::engine(Arc::default());
         Trial { engine, reply: Reply::new(resp::Protocol::Resp2) }
     }
 
@@ -114,30 +104,14 @@ impl Commands {
 
     /// Tries whole commands, which begin at this offset of the file.
     fn try_units(&mut self, trial: &mut Trial, units: &[u8], offset: u64) -> Result<(), Box<dyn Error>> {
-        let mut session =
-            Session { reply_mode: ReplyMode::Off, stream: Some(Box::default()), ..Session::nobody() };
-        let limits = Limits { max_bulk: usize::MAX / 2, max_query: usize::MAX, ..Limits::default() };
-        let (mut rest, mut partial, mut chunk) = (units, Partial::default(), resp::Batch::new());
-        while !rest.is_empty() {
-            chunk.clear();
-            let consumed = resp::parse(rest, &mut partial, &limits, CHUNK, &mut chunk)?.consumed;
-            if consumed == 0 {
-                return Err("a command cannot be read".into());
+        let mut session = offline::session();
+        Splitter::default().each(units, offset, |offset, args| {
+            self.highest_db = self.highest_db.max(offline::selected(args).unwrap_or(0));
+            if let Some(problem) = trial.try_command(&mut session, args, offset) {
+                self.refused.get_or_insert((0, problem)).0 += 1;
             }
-            let offset = offset + (units.len() - rest.len()) as u64;
-            for (index, frame) in chunk.commands().iter().enumerate() {
-                let args = chunk.args(rest, index);
-                if args.len() == 2 && args.get(0).eq_ignore_ascii_case(b"select") {
-                    self.highest_db = self.highest_db.max(resp::parse_integer(args.get(1)).unwrap_or(0));
-                }
-                if let Some(problem) = trial.try_command(&mut session, args, offset + u64::from(frame.start))
-                {
-                    self.refused.get_or_insert((0, problem)).0 += 1;
-                }
-            }
-            rest = &rest[consumed..];
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Describes to the operator what a node needs to load the file.

@@ -21,19 +21,7 @@ pub fn text(layout: &Layout<'_>, node: &Node<'_>, secrets: &Secrets) -> String {
 
 /// Fails if a node would refuse this text, because an option is beyond the bounds of its directive.
 pub fn verify(text: &str) -> Result<(), config::LoadError> {
-    struct Text<'a>(&'a str);
-    impl config::Sources for Text<'_> {
-        fn read_file(&mut self, _: &[u8]) -> Result<Vec<u8>, String> {
-            Err("there are no other files".into())
-        }
-        fn read_stdin(&mut self) -> Result<Vec<u8>, String> {
-            Ok(self.0.into())
-        }
-        fn catalog(&self) -> &'static acl::Catalog {
-            commands::acl_catalog()
-        }
-    }
-    config::from_command_line(&["-"], &mut Text(text)).map(drop)
+    crate::offline::configuration(text).map(drop)
 }
 
 /// Returns the addresses to listen on. On its own host, a name often stands for a loopback address.
@@ -143,6 +131,9 @@ fn data(layout: &Layout<'_>, node: &Node<'_>) -> String {
         "# The AOF keeps the data through a restart.\n\
          appendonly yes\n\
          {fsync}\
+         # `ringslot restore --at` can go back to any second of the last day. So long, deleted data stays on the disk.\n\
+         aof-timestamp-enabled yes\n\
+         aof-keep-hours 24\n\
          # At the limit, writes are refused. For a cache, choose the policy allkeys-adaptive.\n\
          maxmemory {}\n\
          maxmemory-policy noeviction\n\

@@ -1,5 +1,6 @@
-//! The files that are restored: those of a backup, or a single snapshot in either format.
+//! The files that are restored: those of a backup, a single snapshot in either format, or the AOFs of a moment.
 
+use super::moment::Part;
 use crate::backup::manifest::{BackupFile, Manifest};
 use crate::key_reader::{Found, KeyReader, LONGEST_STRING, Stop, Visit};
 use crate::native_reader;
@@ -12,13 +13,18 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 /// What a user can do with an append-only file.
-const FOR_JOURNALS: &str =
-    "To restore an append-only file, start a node with it, and take a backup of that node";
+const FOR_JOURNALS: &str = "To restore an append-only file, name its directory and add --at, or start a node with it and take a backup of that node";
+
+enum Form {
+    Rdb,
+    Native,
+    Moment(Box<Part>),
+}
 
 /// A file that is whole.
 pub struct Source {
     path: PathBuf,
-    is_native: bool,
+    form: Form,
     /// What this program has no type for.
     pub left_out: LeftOut,
     /// The slots of its node, if that is known to have got no others during the backup.
@@ -50,6 +56,17 @@ impl Source {
         Ok(sources)
     }
 
+    /// Returns the source for a part of a moment.
+    pub fn of_moment(part: Part) -> Source {
+        let slots = Some(Box::new(part.slots()));
+        Source {
+            path: PathBuf::new(),
+            form: Form::Moment(Box::new(part)),
+            left_out: LeftOut::default(),
+            slots,
+        }
+    }
+
     /// Returns whether a key of this file is in a slot that belonged to another node.
     pub fn is_stray(&self, key: &[u8]) -> bool {
         self.slots.as_ref().is_some_and(|slots| !slots.contains(slot::slot_of(key)))
@@ -77,8 +94,12 @@ impl Source {
             );
         }
         if native_reader::is_native(path)? {
-            let source =
-                Source { path: path.to_owned(), is_native: true, left_out: LeftOut::default(), slots: None };
+            let source = Source {
+                path: path.to_owned(),
+                form: Form::Native,
+                left_out: LeftOut::default(),
+                slots: None,
+            };
             return source.read_native("Checking", progress, &mut |_| Ok(())).map(|()| source);
         }
         let mut inspector = inspector();
@@ -90,14 +111,16 @@ impl Source {
     fn of_rdb(path: PathBuf, inspector: &Inspector) -> Result<Source, Box<dyn Error>> {
         inspector.keys()?;
         let left_out = inspector.left_out().cloned().unwrap_or_default();
-        Ok(Source { path, is_native: false, left_out, slots: None })
+        Ok(Source { path, form: Form::Rdb, left_out, slots: None })
     }
 
     /// Shows what the file has to `visit`, without what is left out.
     pub fn read(&self, progress: &Progress, visit: &mut Visit<'_>) -> Result<(), Box<dyn Error>> {
         let name = self.path.file_name().unwrap_or_default().to_string_lossy();
-        if self.is_native {
-            return self.read_native(&name, progress, visit);
+        match &self.form {
+            Form::Native => return self.read_native(&name, progress, visit),
+            Form::Moment(part) => return part.read(progress, visit),
+            Form::Rdb => {}
         }
         let mut reader = KeyReader::new().leave_out(self.left_out.clone());
         progress.read(&name, &self.path, |piece| {
