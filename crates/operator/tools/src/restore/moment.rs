@@ -46,7 +46,7 @@ const NOTHING: &str = "Nothing was restored.";
 #[group(skip)]
 #[command(next_help_heading = "An earlier moment, from the AOFs of the nodes")]
 pub struct Options {
-    /// Restore the keys as they were when this second began: 14:02, 14:02:30, '2027-01-09 14:02' or @UNIX-TIME.
+    /// Restore the keys as they were when this second began: 14:02, 14:02:30, 'YYYY-MM-DD 14:02' or @UNIX-TIME.
     /// The time zone is that of this machine or of TZ, unless the time ends with one, as 14:02Z and 14:02+01:00 do
     #[arg(long, value_name = "TIME", value_parser = when::parse, group = "moment")]
     at: Option<u64>,
