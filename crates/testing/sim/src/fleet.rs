@@ -29,6 +29,7 @@ mod growing;
 mod guests;
 mod homes;
 mod host;
+mod kept;
 mod kills;
 mod light_load;
 mod loads;

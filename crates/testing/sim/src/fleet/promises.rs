@@ -95,6 +95,7 @@ impl Fleet {
         let world = World::new(self.world.random());
         let mut copy = Host::new(world.add_copy_of(&self.world, self.hosts[host].id));
         world.crash(copy.id, how);
+        world.on(copy.id, super::kept::check_newest)?;
         let witness = self.settings.witness.filter(|&id| id == self.hosts[host].id).map(|_| copy.id);
         let values = load(&world, &mut copy, &Settings { witness, ..self.settings.clone() });
         copy.crash(&world, Crash::Killed);

@@ -42,6 +42,7 @@ pub fn keep(config: &Config, manifest: &Manifest) -> io::Result<()> {
         for name in manifest.files().map(|file| path(&file.name)) {
             link_file(&from.join(name), &to.join(name))?;
         }
+        sync_name(&to.join(path(&manifest.name())))?;
         Ok(save_manifest(&to, manifest)?)
     };
     make().inspect_err(|_| drop(remove(config, time)))
@@ -76,7 +77,8 @@ pub fn first_time(config: &Config, directory: &Path) -> Option<u64> {
 /// Deletes a kept AOF.
 pub fn remove(config: &Config, replaced_ms: u64) -> io::Result<()> {
     let directory = directory(config, replaced_ms);
-    unless_missing(remove_file(&directory.join(path(&Manifest::new(aof_prefix(config)).name()))))?;
+    let manifest = directory.join(path(&Manifest::new(aof_prefix(config)).name()));
+    unless_missing(remove_file(&manifest).and_then(|()| sync_name(&manifest)))?;
     for file in list_files(&directory)? {
         unless_missing(remove_file(&file))?;
     }
