@@ -160,7 +160,12 @@ fn deleted_keys_come_back_across_a_rewrite_and_a_restart_and_others_stay_as_they
     assert!(run(&["status", "--no-wait", "--cluster", &address(&server)]).text.contains("can go back 0 h "));
     send(&server, &["CONFIG SET aof-keep-hours 0"]);
     await_field(&server, "aof_kept_count", |count| count == 0);
-    assert_eq!(listed(&aof_of(&server), ".kept-"), [] as [PathBuf; 0]);
+    assert_eq!(listed(&aof_of(&server), ".kept-").len(), 0);
+    send(&server, &["CONFIG SET aof-keep-hours 1"]);
+    rewrite(&server);
+    assert_eq!(listed(&aof_of(&server), ".kept-").len(), 1);
+    let server = server.stop().with("aof-keep-hours", "0").with("aof-timestamp-enabled", "no").start_again();
+    assert_eq!(listed(&aof_of(&server), ".kept-").len(), 0);
 }
 
 #[test]

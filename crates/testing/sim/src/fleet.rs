@@ -214,7 +214,7 @@ pub fn run_rollout(seed: u64) -> Result<Summary, Failure> {
 /// Runs a cluster with three databases and faults for this number of simulated seconds, and checks it as [`run`] does.
 pub fn run_databases(seed: u64, seconds: u64) -> Result<Summary, Failure> {
     let mut fleet = Fleet::cluster(seed);
-    fleet.settings.databases = 3;
+    (fleet.settings.databases, fleet.settings.others) = (3, kept::DIRECTIVES);
     fleet.run_scenario(|fleet| fleet.live_with_faults(seconds))
 }
 
@@ -301,7 +301,9 @@ pub fn run_shrunk(seed: u64, seconds: u64) -> Result<Summary, Failure> {
 
 /// Runs a standalone node with a failing disk for this number of simulated seconds, and checks its files.
 pub fn run_disk(seed: u64, seconds: u64) -> Result<Summary, Failure> {
-    Fleet::new(seed, false).run_scenario(|fleet| fleet.live_with_failing_disk(seconds))
+    let mut fleet = Fleet::new(seed, false);
+    fleet.settings.others = if seed % 2 == 1 { kept::DIRECTIVES } else { &[] };
+    fleet.run_scenario(|fleet| fleet.live_with_failing_disk(seconds))
 }
 
 /// A cluster or a single node with its writers, and what the checks remember.

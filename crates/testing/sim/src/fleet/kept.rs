@@ -7,6 +7,8 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
+/// The directives of a node that can go back to an earlier moment.
+pub(super) const DIRECTIVES: &[(&str, &str)] = &[("aof-timestamp-enabled", "yes"), ("aof-keep-hours", "1")];
 const PREFIX: &[u8] = b"appendonly.aof";
 
 /// Checks the newest kept AOF of the host on which this runs. The older ones have not changed since.

@@ -136,8 +136,6 @@ impl Settings {
             ("appendonly", yes(self.appendfsync.is_some())),
             ("appendfsync", self.appendfsync.unwrap_or("no")),
             ("auto-aof-rewrite-min-size", self.rewrite_size),
-            ("aof-timestamp-enabled", yes(host.0.is_multiple_of(2))),
-            ("aof-keep-hours", if host.0.is_multiple_of(2) { "1" } else { "0" }),
         ]
         .map(|(name, value)| (name, value.to_owned()));
         let all = directives.into_iter().chain(self.sync_commit.into_iter().flat_map(SyncCommit::directives));

@@ -172,6 +172,7 @@ impl Storage {
         let open = move || {
             let opened = match loaded {
                 Some(loaded) => {
+                    super::kept::delete_unwanted(&config);
                     separate_from_dump(&config, &loaded.manifest);
                     files.go_on(loaded.manifest, loaded.last, place).map_err(io::Error::from)
                 }

@@ -125,7 +125,6 @@ impl Storage {
         self.orders.borrow_mut().turns += 1;
         self.env.operations.push(Operation::TurnAof);
         self.aside.handle_config();
-        self.kept.handle_config();
         self.configure_times();
         self.feed_commit_point();
         self.wake_writer();

@@ -25,7 +25,7 @@ pub fn directory(config: &Config, replaced_ms: u64) -> PathBuf {
 }
 
 /// Returns the times in the names of all directories, in their order.
-fn times(config: &Config) -> io::Result<Vec<u64>> {
+pub fn times(config: &Config) -> io::Result<Vec<u64>> {
     let time_of = |found: &PathBuf| kept::replaced_ms(aof_prefix(config), found.file_name()?.as_bytes());
     let mut times: Vec<u64> = list_files(&aof_directory(config))?.iter().filter_map(time_of).collect();
     times.sort_unstable();

@@ -21,12 +21,15 @@ use std::rc::Rc;
 
 /// The time between two looks, in microseconds.
 const LOOK_US: u64 = 500_000;
+const FAILURE: &str = "Replaced AOFs cannot be listed or deleted";
 
 /// The kept AOFs of a node.
 #[derive(Default)]
 pub struct KeptAofs {
     found: RefCell<Found>,
     is_looking: Cell<bool>,
+    /// Whether one of the directives was on at the last look.
+    was_on: Cell<bool>,
     /// When the next look is due, on the monotonic clock.
     next_look_us: Cell<u64>,
     /// Whether the log has told of the present failure, and of the present lack of space.
@@ -58,12 +61,17 @@ fn tidy(config: &Config, known: &[Kept], needed: u64) -> io::Result<(Found, Opti
     Ok((Found { kept: all, first_s, deleted: (expired, crowded.saturating_sub(expired)) }, error))
 }
 
-impl KeptAofs {
-    /// Looks at the next tick, because the place or the hours may have changed.
-    pub fn handle_config(&self) {
-        self.next_look_us.set(0);
+/// Deletes what an earlier process has kept, if this one keeps nothing. The call blocks.
+pub fn delete_unwanted(config: &Config) {
+    if config.number(Id::AofKeepHours) == 0
+        && let Err(error) = files::times(config)
+            .and_then(|all| all.into_iter().try_for_each(|time| files::remove(config, time)))
+    {
+        tracing::warn!("{FAILURE}: {error}");
     }
+}
 
+impl KeptAofs {
     fn note(&self, result: io::Result<(Found, Option<io::Error>)>) {
         let (found, error) = result.unwrap_or_else(|error| (self.found.take(), Some(error)));
         match found.deleted {
@@ -77,22 +85,25 @@ impl KeptAofs {
         self.found.replace(Found { deleted: (0, 0), ..found });
         let has_complained = self.has_complained.replace(error.is_some());
         if let Some(error) = error.filter(|_| !has_complained) {
-            tracing::warn!("Replaced AOFs cannot be listed or deleted: {error}");
+            tracing::warn!("{FAILURE}: {error}");
         }
     }
 }
 
 impl Storage {
-    /// Begins a look, if one is due. Without the directives, there is only one after the start and after CONFIG SET.
+    /// Begins a look, if one is due. When the directives have been turned off, there is a last one.
     pub(super) fn look_at_kept(&self) {
-        if self.kept.is_looking.get() || mono_us() < self.kept.next_look_us.get() {
+        let config = self.env.config();
+        let is_on = config.number(Id::AofKeepHours) > 0 || config.yes(Id::AofTimestampEnabled);
+        let is_due = || !self.kept.is_looking.get() && mono_us() >= self.kept.next_look_us.get();
+        if !(is_on || self.kept.was_on.get()) || !is_due() {
             return;
         }
-        let (this, cx, config) = (Rc::clone(&self.kept), self.env.cx.clone(), self.env.config());
-        let has_directives = config.number(Id::AofKeepHours) > 0 || config.yes(Id::AofTimestampEnabled);
+        let (this, cx) = (Rc::clone(&self.kept), self.env.cx.clone());
         let (known, needed) = (this.found.borrow().kept.clone(), self.with_appender(|aof| aof.rewrites.size));
         this.is_looking.set(true);
-        this.next_look_us.set(if has_directives { mono_us() + LOOK_US } else { u64::MAX });
+        this.was_on.set(is_on);
+        this.next_look_us.set(mono_us() + LOOK_US);
         self.env.cx.spawn_kept(async move {
             this.note(cx.spawn_io(move || tidy(&config, &known, needed.unwrap_or(0))).await);
             this.is_looking.set(false);
