@@ -49,6 +49,7 @@ def a_witness_and_a_balancer_on_a_host(hosts: list[Host]) -> None:
         assert redis.Redis.from_url(url, ssl_ca_certs=ca).incr("count") == count
     for refused in ["flushall", "config get masterauth", "acl setuser app +@all"]:
         assert "NOPERM" in failure_of("redis-cli", "-e", "-u", url, "--cacert", ca, *refused.split())
+    assert "errorstat_NOAUTH" not in redis.Redis.from_url(url, ssl_ca_certs=ca).info("errorstats"), "by health checks"
     assert "NOAUTH" in failure_of("redis-cli", "-e", "-u", "rediss://10.0.0.2", "--cacert", ca, "get", "count")
 
     strict = ssl.create_default_context(cafile=ca)
