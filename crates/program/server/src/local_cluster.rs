@@ -242,7 +242,9 @@ impl Cluster {
         }
         self.print_summary(&directory, &cli)?;
         if let [first, .., last] | [first @ last] = plain_ports[..] {
-            say(&format!("The ports {first} to {last} look like a standalone Redis: {cli} -p {first}\n"));
+            let at = ports.iter().position(|&port| self.survivor().is_some_and(|node| node.port == port));
+            let port = at.and_then(|at| plain_ports.get(at)).unwrap_or(&first);
+            say(&format!("The ports {first} to {last} look like a standalone Redis: {cli} -p {port}\n"));
         }
         self.print_console(options);
         if options.load {
@@ -320,17 +322,27 @@ impl Cluster {
             let (port, pid, log) = (node.port, node.pid(), node.log.display());
             say(&format!("  127.0.0.1:{port:<5}  {role:<21}  pid {pid:<8} {log}"));
         }
-        let first = &self.nodes[0];
+        let first = self.survivor().unwrap_or(&self.nodes[0]);
         let again = if self.hears_lines { ", Enter starts it again" } else { "" };
-        let lines = [
-            (format!("{cli} -c -p {}", first.port), "talks to it; -c follows keys to their nodes".into()),
-            (format!("kill -9 {}", first.pid()), format!("ends a node, to see what happens{again}")),
-            ("Ctrl-C".into(), "stops all nodes; the same command starts them again, empty".into()),
+        let kill = |node: &Node| {
             (
+                format!("kill -9 {}", node.pid()),
+                format!("ends the node {}, to see what happens{again}", node.port),
+            )
+        };
+        let lines = [
+            Some((
+                format!("{cli} -c -p {}", first.port),
+                "talks to it; -c follows keys to their nodes".into(),
+            )),
+            self.victim().map(kill),
+            Some(("Ctrl-C".into(), "stops all nodes; the same command starts them again, empty".into())),
+            Some((
                 format!("rm -r {}", quoted(&directory.to_string_lossy())),
                 "forgets the cluster, once it is stopped".into(),
-            ),
+            )),
         ];
+        let lines: Vec<(String, String)> = lines.into_iter().flatten().collect();
         let width = lines.iter().map(|(what, _)| what.len()).max().unwrap_or(0) + 2;
         say("");
         lines.iter().for_each(|(what, does): &(String, String)| say(&format!("  {what:width$}{does}")));
@@ -345,9 +357,28 @@ impl Cluster {
         Ok(())
     }
 
+    /// Returns the node that the user is invited to kill: the last primary with slots whose end leaves a node, and a console if there is any.
+    fn victim(&self) -> Option<&Node> {
+        let has_slots =
+            |node: &&Node| matches!(self.roles.get(&node.port), Some(Role::Primary { slots: 1.. }));
+        self.nodes.iter().rev().filter(has_slots).find(|node| self.other_than(Some(*node)).is_some())
+    }
+
+    /// Returns the node whose port and console are named to the user.
+    fn survivor(&self) -> Option<&Node> {
+        self.other_than(self.victim())
+    }
+
+    /// Returns the first node but this one. If some node has a console, it is such a node.
+    fn other_than(&self, left_out: Option<&Node>) -> Option<&Node> {
+        let has_console = self.nodes.iter().any(|node| node.admin_port.is_some());
+        let mut others = self.nodes.iter().filter(|node| left_out.is_none_or(|it| it.port != node.port));
+        others.find(|node| node.admin_port.is_some() || !has_console)
+    }
+
     /// Prints where the console is, and how to give it something to show.
     fn print_console(&self, options: &Options) {
-        let Some(port) = self.nodes.iter().find_map(|node| node.admin_port) else {
+        let Some(port) = self.survivor().and_then(|node| node.admin_port) else {
             if options.admin_port != Some(0) {
                 say("There is no console: its ports are taken. Choose others with --admin-port.\n");
             }
