@@ -51,7 +51,7 @@ impl Shard {
 
     /// Writes until the writes have waited for the replica.
     fn write_until_slowed(&mut self) {
-        self.write_until(|it| info(it, "waits", "wait_slow_replica") != "usec=0" && rate(it) > 0);
+        self.write_until(|it| !info(it, "waits", "wait_slow_replica").starts_with("usec=0,") && rate(it) > 0);
     }
 
     fn expect_one_full_sync_and_equal_data(&mut self) {
@@ -92,7 +92,7 @@ fn a_slow_replica_stays() {
 fn by_default_a_slow_replica_is_dropped() {
     let mut shard = Shard::new(2, &[]);
     shard.write_until(has_dropped);
-    assert_eq!(info(&mut shard.operator, "waits", "wait_slow_replica"), "usec=0");
+    assert_eq!(info(&mut shard.operator, "waits", "wait_slow_replica"), "usec=0,last_minute_usec=0");
 }
 
 #[test]

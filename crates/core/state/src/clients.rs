@@ -9,6 +9,7 @@ pub mod repeats;
 pub mod secrets;
 pub mod session;
 pub mod transaction;
+pub mod watching;
 
 pub use session::{ReplyMode, Session, StreamErrors};
 pub use transaction::{RunsAt, ShownKeys, Transaction, Watched, WatchedKey};

@@ -77,6 +77,8 @@ pub struct NodeFacts {
     pub command_logs: Arc<crate::statistics::command_log::CommandLogs>,
     /// What has stopped all cores, and for how long.
     pub stops: Arc<crate::statistics::Stops>,
+    /// For how long clients have waited in the last minute.
+    pub recent_waits: Arc<crate::statistics::RecentWaits>,
     /// The clients of plain ports that are on their way to this node, or from it.
     pub hand_over: Arc<crate::plain::hand_over::HandOver>,
     /// What DEBUG has set for the whole node.

@@ -31,4 +31,4 @@ pub use recent::RecentSamples;
 pub use slot_uses::{SlotUse, SlotUses, is_ours};
 pub use stalls::{JobKind, Stalls};
 pub use stops::{StopCause, StopKind, StopSum, StopTable, StopTally, Stops};
-pub use waits::{WaitReason, WaitTimes};
+pub use waits::{RecentWaits, WaitReason, WaitTimes};

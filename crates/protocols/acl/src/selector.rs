@@ -236,6 +236,11 @@ impl Selector {
         self.keys.as_ref().is_none_or(|keys| keys.iter().any(is_for_all))
     }
 
+    /// Whether some key may be read.
+    pub(crate) fn reads_any_key(&self) -> bool {
+        self.keys.as_ref().is_none_or(|keys| keys.iter().any(|(_, access)| access.read))
+    }
+
     /// Whether one pattern gives this access to every key that begins with the prefix.
     pub(crate) fn has_prefix(&self, prefix: &[u8], wanted: Access) -> bool {
         self.keys.as_ref().is_none_or(|keys| {

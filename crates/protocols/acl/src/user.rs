@@ -225,6 +225,11 @@ impl User {
         self.all_selectors().any(|selector| selector.reads_all_keys() && selector.check(call).is_ok())
     }
 
+    /// Whether no selector may read any key, as with a user for monitoring.
+    pub fn reads_no_key(&self) -> bool {
+        !self.all_selectors().any(Selector::reads_any_key)
+    }
+
     /// Whether the command is allowed by a selector that has this access to every key with one of these prefixes.
     pub fn has_prefixes_in(&self, call: &impl Call, prefixes: &[Vec<u8>], wanted: crate::Access) -> bool {
         let has_all =

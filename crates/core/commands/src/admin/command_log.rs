@@ -1,11 +1,15 @@
 //! COMMANDLOG and SLOWLOG, which shows the first of its three logs. The logs themselves are in `state::statistics`.
+//!
+//! 1. An entry has six elements, unless WITHUSER asks for a seventh. go-redis loses its place in a reply that has more.
+//! 2. The user stands in for a client's name, unless that user is `default`. A name that the client has set stays as it is.
+//! 3. A user who may read no key gets no arguments, because these have values.
 
 use crate::framework::Exec;
 use crate::framework::table::{Command, Flags, Handler, Run};
 use crate::spec::help;
 use resp::{Args, Reply, parse_integer};
 use state::error::CommandError;
-use state::statistics::command_log::LogKind;
+use state::statistics::command_log::{Entry, LogKind};
 use std::collections::VecDeque;
 
 type Result<T = ()> = std::result::Result<T, CommandError>;
@@ -58,38 +62,65 @@ fn kind(name: Option<&[u8]>) -> Result<LogKind> {
     }
 }
 
-/// `SLOWLOG GET [count]`
+/// `SLOWLOG GET [count [WITHUSER]]`
 fn get_slow(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    if args.len() > 3 {
+    let with_user = args.len() == 4 && args.get(3).eq_ignore_ascii_case(b"withuser");
+    if args.len() > 3 && !with_user {
         return Err(CommandError::too_many_for_subcommand("SLOWLOG", args.get(1)));
     }
-    get(cx, args, reply)
+    write_entries(cx, count(args)?, LogKind::Slow, with_user, reply);
+    Ok(())
 }
 
-/// COMMANDLOG GET count type. A count of -1 asks for all entries.
+/// COMMANDLOG GET count type
 fn get(cx: &mut Exec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
-    let count = match args.try_get(2).map(parse_integer) {
-        None => SHOWN,
-        Some(Some(-1)) => usize::MAX,
-        Some(count) => count
-            .and_then(|count| usize::try_from(count).ok())
-            .ok_or_else(CommandError::bad_slow_log_count)?,
-    };
-    let log = cx.facts.node.command_logs.open(kind(args.try_get(3))?, cx.config);
+    write_entries(cx, count(args)?, kind(args.try_get(3))?, false, reply);
+    Ok(())
+}
+
+/// Returns how many entries a GET asks for. A count of -1 asks for all.
+fn count(args: Args<'_>) -> Result<usize> {
+    match args.try_get(2).map(parse_integer) {
+        None => Ok(SHOWN),
+        Some(Some(-1)) => Ok(usize::MAX),
+        Some(count) => {
+            count.and_then(|count| usize::try_from(count).ok()).ok_or_else(CommandError::bad_slow_log_count)
+        }
+    }
+}
+
+fn write_entries(cx: &Exec<'_>, count: usize, kind: LogKind, with_user: bool, reply: &mut Reply) {
+    let hides_arguments = cx.config.users().get(cx.session.user).is_some_and(|user| user.reads_no_key());
+    let log = cx.facts.node.command_logs.open(kind, cx.config);
     let shown: Vec<_> =
         log.entries.iter().filter(|entry| cx.session.asks_for_core(entry.core)).take(count).collect();
     reply.array(shown.len());
     for entry in shown {
-        reply.array(6);
+        reply.array(6 + usize::from(with_user));
         reply.integer(entry.id);
         reply.integer(entry.ended_s as i64);
         reply.integer(entry.value as i64);
-        reply.array(entry.arguments.len());
-        entry.arguments.iter().for_each(|argument| reply.bulk(argument));
+        let hidden = hides_arguments.then(|| entry.without_arguments());
+        let arguments = hidden.as_ref().unwrap_or(&entry.arguments);
+        reply.array(arguments.len());
+        arguments.iter().for_each(|argument| reply.bulk(argument));
         reply.bulk(entry.client.as_bytes());
-        reply.bulk(entry.client_name.as_deref().unwrap_or_default());
+        if with_user {
+            reply.bulk(entry.client_name.as_deref().unwrap_or_default());
+            reply.bulk(entry.user.as_deref().unwrap_or_default());
+        } else {
+            reply.bulk(&name_or_user(entry));
+        }
     }
-    Ok(())
+}
+
+/// Returns the sixth element of an entry (rule 2). The name of a client has no blank, so it cannot pass for a user.
+fn name_or_user(entry: &Entry) -> Vec<u8> {
+    match (entry.client_name.as_deref(), entry.user.as_deref()) {
+        (Some(name), _) => name.to_vec(),
+        (None, Some(user)) if user != acl::DEFAULT => [&b"(user "[..], user, b")"].concat(),
+        (None, _) => Vec::new(),
+    }
 }
 
 /// COMMANDLOG LEN type, and SLOWLOG LEN
@@ -130,10 +161,11 @@ fn help_slow(_: &mut Exec<'_>, _: Args<'_>, reply: &mut Reply) -> Result {
 }
 
 const HELP_SLOW: &[&str] = &[
-    "GET [<count>]",
+    "GET [<count> [WITHUSER]]",
     "    The newest slow commands: 10 of them, or <count>, or all if it is -1.",
     "    Each has its id, when it ended, how many microseconds it took, its",
-    "    arguments, and the address and the name of the client.",
+    "    arguments, and the address and the name of the client. WITHUSER",
+    "    adds the client's user.",
     "LEN",
     "    The number of commands in the log.",
     "RESET",

@@ -99,6 +99,7 @@ fn resetstat_visit(visit: &mut Visit<'_>, _: Args<'_>, _: &mut Gathered) {
     visit.facts.node.fullness.reset();
     visit.facts.node.hub_counters.reset();
     visit.facts.node.stops.reset();
+    visit.facts.node.recent_waits.reset();
     visit.facts.node.scripts.reset_evicted();
     visit.facts.node.command_logs.open(LogKind::Slow, visit.config).sums = Sums::default();
     visit.facts.node.acl_log.entries().counts.fill(0);

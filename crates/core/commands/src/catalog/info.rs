@@ -712,10 +712,12 @@ fn cores(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
     }
 }
 
-fn waits(report: &mut Report, _: &Exec<'_>, totals: &Totals) {
+fn waits(report: &mut Report, cx: &Exec<'_>, totals: &Totals) {
+    let recent = cx.facts.node.recent_waits.last_minute(cx.now.unix_ms());
     report.section("Waits");
     for (reason, name) in WaitReason::ALL {
-        report.row("wait_", name, [("usec", Value::from(totals.waits.of(reason)))]);
+        let [all, last_minute] = [&totals.waits, &recent].map(|times| Value::from(times.of(reason)));
+        report.row("wait_", name, [("usec", all), ("last_minute_usec", last_minute)]);
     }
 }
 
@@ -725,11 +727,15 @@ fn throttling(report: &mut Report, cx: &Exec<'_>, _: &Totals) {
     report.field("repl_throttle_bytes_per_second", cx.facts.replication.throttle_rate);
 }
 
-/// Writes how many series have a compaction rule into another slot, and whether any client can use such rules.
+/// Writes how many shards the node wants, how many series have a compaction rule into another slot, and whether any client can use
+/// such rules.
 fn sharding(report: &mut Report, cx: &Exec<'_>, series: u64) {
     let config = cx.config;
     let may_cross = !config.cluster_enabled() || config.cluster_allow_cross_slot() || config.has_plain_port();
     report.section("Sharding");
+    if config.cluster_enabled() {
+        report.field("wanted_shards", u64::from(config.cluster_shards()));
+    }
     report.field("cross_slot_series", series);
     if series > 0 {
         // A replica tells what would hold after its promotion.

@@ -159,6 +159,7 @@ impl Core {
             || !self.connections.is_empty()
             || self.facts().totals.ops_per_second != 0
             || self.facts().totals.commands > self.upkeep.commands_then
+            || self.facts().totals.waits != self.facts().totals.told_waits
             || !self.upkeep.was_idle
             || self.flow.is_tight()
             || !self.roles.own_keys.is_empty()
@@ -263,6 +264,17 @@ impl Core {
             );
             (self.upkeep.ran_us_then, self.upkeep.awake_us_then) = (ran_us, awake_us);
             self.upkeep.second_ms = now_ms;
+            self.tell_waits(now_ms);
+        }
+    }
+
+    /// Adds the waits since the last call to those of the node's last minute.
+    fn tell_waits(&mut self, now_ms: u64) {
+        let totals = self.engine.totals_mut();
+        let after = totals.waits;
+        let before = std::mem::replace(&mut totals.told_waits, after);
+        if before != after {
+            self.facts().node.recent_waits.add(now_ms, &before, &after);
         }
     }
 

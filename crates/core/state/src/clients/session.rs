@@ -207,7 +207,7 @@ impl Session {
         self.transaction.as_ref().map_or(0, |transaction| transaction.memory())
     }
 
-    /// Returns whether the node itself asks, for the history of its console. MONITOR and the logs of commands leave that out.
+    /// Returns whether the node itself asks, for the history of its console. MONITOR leaves that out.
     pub fn is_own_inquiry(&self) -> bool {
         self.is_inquiry && self.user == UserId::NODE
     }

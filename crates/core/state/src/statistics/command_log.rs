@@ -13,12 +13,13 @@
 
 use crate::clients::Session;
 use crate::clients::secrets::is_secret;
+use crate::clients::watching::is_watching;
 use config::Config;
 use resp::Args;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The most bytes of a client's name that an entry keeps.
+/// The most bytes of the name of a client or a user that an entry keeps.
 const LONGEST_NAME: usize = 1 << 10;
 
 /// One of the logs.
@@ -68,12 +69,24 @@ pub struct Entry {
     pub value: u64,
     /// The command, shortened and without secrets.
     pub arguments: Vec<Vec<u8>>,
+    /// How many arguments the command had, with its name.
+    argument_count: usize,
     /// The client's address. Commands of scripts have none.
     pub client: Arc<str>,
     /// The name that the client has set.
     pub client_name: Option<Arc<[u8]>>,
     /// The core to which the client is connected.
     pub core: u8,
+    /// The name of the client's user. The node's own commands have none.
+    pub user: Option<Arc<[u8]>>,
+}
+
+impl Entry {
+    /// Returns the name of the command, and how many arguments follow it.
+    pub fn without_arguments(&self) -> Vec<Vec<u8>> {
+        let more = (self.argument_count > 1).then(|| more_arguments(self.argument_count - 1));
+        self.arguments.iter().take(1).cloned().chain(more).collect()
+    }
 }
 
 impl LogKind {
@@ -119,7 +132,7 @@ impl CommandLogs {
         config: &Config,
         now_ms: u64,
     ) -> Option<i64> {
-        if value < kind.threshold(config) || session.is_own_inquiry() {
+        if value < kind.threshold(config) || is_watching(session, args) {
             return None;
         }
         let (client, client_name) = (Arc::clone(&session.peer), name_of(session));
@@ -134,9 +147,11 @@ impl CommandLogs {
             ended_s,
             value,
             arguments,
+            argument_count: args.len(),
             client,
             client_name,
             core: session.listed_at(),
+            user: user_of(session, config),
         });
         log.entries.truncate(kind.max_len(config));
         Some(id)
@@ -147,15 +162,26 @@ impl CommandLogs {
         if let Some(entry) = self.open(LogKind::Slow, config).entries.iter_mut().find(|entry| entry.id == id)
         {
             (entry.client, entry.client_name) = (Arc::clone(&session.peer), name_of(session));
-            entry.core = session.listed_at();
+            (entry.core, entry.user) = (session.listed_at(), user_of(session, config));
         }
     }
 }
 
 /// Returns the name of a client as a log keeps it.
 fn name_of(session: &Session) -> Option<Arc<[u8]>> {
-    let name = session.name.as_ref()?;
-    Some(name.get(..LONGEST_NAME).map_or_else(|| Arc::clone(name), Arc::from))
+    session.name.as_ref().map(shortened_name)
+}
+
+fn user_of(session: &Session, config: &Config) -> Option<Arc<[u8]>> {
+    config.users().get(session.user).map(|user| shortened_name(user.name()))
+}
+
+fn shortened_name(name: &Arc<[u8]>) -> Arc<[u8]> {
+    name.get(..LONGEST_NAME).map_or_else(|| Arc::clone(name), Arc::from)
+}
+
+fn more_arguments(count: usize) -> Vec<u8> {
+    format!("... ({count} more arguments)").into_bytes()
 }
 
 /// Returns the arguments as a log keeps them: not too many, not too long, and without passwords. If some are left out, the last
@@ -166,7 +192,7 @@ fn shortened(args: Args<'_>, config: &Config) -> Vec<Vec<u8>> {
     let kept = if is_whole { args.len() } else { most - 1 };
     let mut arguments: Vec<Vec<u8>> = (0..kept).map(|at| shortened_argument(args, at, most_bytes)).collect();
     if !is_whole {
-        arguments.push(format!("... ({} more arguments)", args.len() - kept).into_bytes());
+        arguments.push(more_arguments(args.len() - kept));
     }
     arguments
 }

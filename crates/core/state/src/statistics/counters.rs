@@ -156,6 +156,8 @@ pub struct Totals {
     pub paused_clients: u64,
     /// For how long clients have waited, by reason.
     pub waits: super::WaitTimes,
+    /// How much of that the core has added to [`super::RecentWaits`]. [`Totals::add`] leaves it as it is.
+    pub told_waits: super::WaitTimes,
     /// Why a primary takes no writes: the code of the error, or the name of the wait.
     pub write_obstacle: Option<String>,
     /// The pause in force. Only the sum of a tour has it, from the core that answers.

@@ -341,7 +341,7 @@ impl World {
     fn waited_us(&mut self, reason: WaitReason) -> Result<u64, String> {
         let info = self.inquire()?;
         let row = format!("wait_{}:usec=", WaitReason::ALL[reason as usize].1);
-        let us = info.lines().find_map(|line| line.strip_prefix(&row)?.parse().ok());
+        let us = info.lines().find_map(|line| line.strip_prefix(&row)?.split(',').next()?.parse().ok());
         us.ok_or_else(|| format!("INFO lacks {row}"))
     }
 }
