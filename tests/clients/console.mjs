@@ -16,6 +16,8 @@ const KEYS = new Map([
 ]);
 /** A value, and the text that stands for it. */
 const VALUE = [Buffer.from("</code><img src=x onerror=alert(4)>\xff\x00", "latin1"), String.raw`</code><img src=x onerror=alert(4)>\xff\x00`];
+/** A document that is shown as it is, with its backslashes and joiners. */
+const DOCUMENT = JSON.stringify({ quote: 'say "hi"\n C:\\x64', text: "👩\u200d👧 می\u200cخواهم" });
 const CLIENT = `"'><img/src=x/onerror=alert(3)>`;
 
 const nodes = connectAll();
@@ -87,12 +89,27 @@ async function valuesStayText() {
     await sees(".value h2", name);
     await sees(".value .text", "xxx");
   }
-  for (const [time, value] of [[1000, 2], [2000, -1.5], [3000, 7]]) await nodes[0].call("TS.ADD", "{b}series", time, value);
-  await page.getByRole("textbox", { name: "Pattern" }).fill("{b}series");
+  for (const [time, value] of [[1.6e12, 1234567400], [1.65e12, 1234567300], [1.7e12, 1234567499]]) await nodes[0].call("TS.ADD", "{b}series", time, value);
+  await nodes[0].call("JSON.SET", "{b}settings", "$", DOCUMENT);
+  await page.getByRole("textbox", { name: "Pattern" }).fill("{b}se*");
   await page.keyboard.press("Enter");
   await choose("{b}series");
-  await sees('.value figure[aria-label="Values from -1.5 to 7"]', "-1.5");
+  await sees(".value figure", "2020");
+  checkEqual(await page.locator(".value .plot span").allTextContents(), ["1234567300", "1234567499"], "the axis of the plot");
   checkEqual((await page.locator(".value path.note").getAttribute("d")).split(" ").length, 3, "the points of the plot");
+  await choose("{b}settings");
+  await sees(".value .text", DOCUMENT);
+}
+
+/** The user has logged in by now. */
+async function bigKeysAreLinks() {
+  for (const name of KEYS.values()) {
+    await open("Keys");
+    await page.locator('[data-key="Big keys"] a', { hasText: name }).click();
+    await sees(".value h2", name);
+    await sees(".value .text", "xxx");
+    await sees('[data-key="Keys"]', "1 key · complete");
+  }
 }
 
 /** The user has logged in by now. */
@@ -100,6 +117,8 @@ async function argumentsStayText() {
   await open("Keys");
   for (const text of KEYS.values()) await sees('[data-key="Slow commands"] code', text);
   checkEqual(await page.locator("main img, main script").count(), 0, "elements from arguments");
+  await sees('[data-key="Slow commands"] code', "default");
+  checkEqual((await nodes[0].slowlog("GET", 1))[0].length, 6, "the elements of an entry for ioredis");
 }
 
 async function reshardingIsShown() {
@@ -144,6 +163,8 @@ async function outageIsShown() {
   await sees("#verdict", "Cluster down");
   await sees("#outage", "no majority");
   await sees(".facts", "Slots served0");
+  await sees(".facts", "without 2 of 3 shards");
+  await sees('[data-key="Memory"] figcaption', "without 3 nodes");
 }
 
 await page.goto(process.env.CONSOLE);
@@ -152,6 +173,7 @@ await sees(".facts", "6 of 6");
 await namesStayText();
 await valuesStayText();
 await argumentsStayText();
+await bigKeysAreLinks();
 await reshardingIsShown();
 await failoverIsShown();
 await open("Nodes");

@@ -15,6 +15,8 @@ use ringslot_tests::server::{Server, Setup, TempDir};
 use ringslot_tests::{replicas, wait, with_reference_and_peers};
 use serde_json::Value;
 
+use crate::access::acl::say;
+
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Asks for a subject until its JSON is as wanted, and returns that.
@@ -52,7 +54,7 @@ fn a_browser_shows_a_resharding_a_failover_and_an_outage_and_data_stays_text() {
     cluster.wait_for(&format!("The console is at {address}"), 1);
     let mut script = ioredis("console.mjs");
     script.env("CONSOLE", address).env("CHROMIUM", installed("chromium"));
-    run_checks(59, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
+    run_checks(70, script.arg("node").args(cluster.ports().iter().map(u16::to_string)));
 }
 
 #[test]
@@ -149,9 +151,88 @@ fn each_user_sees_what_acl_allows_on_all_nodes_of_a_cluster_with_tls() {
         column(&json["nodes"], "/silence") == ["it refuses the login with WRONGPASS"]
     });
     await_json(port, "keys", &[&all], is_whole);
-    here.call(&["ACL", "SETUSER", "all", "resetkeys"]).ok();
+    here.call(&["ACL", "SETUSER", "all", "resetkeys", "~other"]).ok();
     let keys = await_json(port, "keys", &[&all], |_| true);
     assert!(keys["big"]["rows"][0].is_null(), "a change of a user holds at once: {keys}");
+}
+
+/// Gives a node the users `monitor` and `node` of `ringslot init`, with the password `pw`.
+fn add_users_of_init(server: &Server) {
+    let page = include_str!("../../../docs/manual/production.md");
+    let mut client = server.client();
+    for user in ["monitor", "node"] {
+        let rules = page.lines().find_map(|line| line.strip_prefix(&format!("user {user} on #SECRET ")));
+        say(&mut client, &format!("ACL SETUSER {user} on >pw {}", rules.expect("the user"))).ok();
+    }
+    say(&mut client, "CONFIG SET masteruser node masterauth pw").ok();
+}
+
+#[test]
+fn the_user_monitor_sees_keys_and_slow_commands_but_no_value_and_none_of_its_own() {
+    let setup = || Setup::subject(1).cluster();
+    let ((first, port), second) = (start(setup()), setup().start());
+    join(&first, &second);
+    let monitor = login("monitor", "pw");
+    [&first, &second].into_iter().for_each(add_users_of_init);
+    // The first login of a connection comes before its greeting.
+    await_json(port, "nodes", &[&monitor], |json| column(&json["nodes"], "/figures/product").len() == 2);
+    let mut clients = [first.client(), second.client()];
+    for (client, key) in clients.iter_mut().zip(["b", "a"]) {
+        say(client, "SLOWLOG RESET").ok();
+        say(client, "CONFIG SET slowlog-log-slower-than 0").ok();
+        client.call(&["SET", key, &"private ".repeat(1000)]).ok();
+    }
+    let keys = await_json(port, "keys", &[&monitor], |keys| {
+        ["hot", "big", "slow"].iter().all(|list| keys[list]["gaps"][0].is_null())
+            && column(&keys["big"]["rows"], "/name") == ["a", "b"]
+    });
+    assert!(!keys.to_string().contains("private") && keys["big"]["rows"][0]["link"].is_null(), "{keys}");
+    assert!(column(&keys["slow"]["rows"], "/user").contains(&"default".into()), "{keys}");
+    assert_eq!(get(port, "/api/value?key=62", &[&monitor]).status, 403);
+    for subject in ["history", "slots", "clients"] {
+        await_json(port, subject, &[&monitor], |_| true);
+    }
+    for client in &mut clients {
+        let log = say(client, "SLOWLOG GET -1 WITHUSER");
+        // A connection that has timed out on a busy machine logs in anew.
+        let mut asked = log.items().iter().filter(|entry| entry.items()[3].items()[0].text() != "AUTH");
+        assert!(asked.all(|entry| entry.items()[6].text() == "default"), "{log:?}");
+    }
+}
+
+#[test]
+fn a_console_that_opens_after_a_crash_has_the_past_of_the_dead_node() {
+    let setup = || Setup::subject(1).cluster().with("cluster-node-timeout", "1000");
+    let ((first, port), (second, _)) = (start(setup()), start(setup()));
+    [&first, &second].into_iter().for_each(add_users_of_init);
+    let mut other = second.client();
+    let (id, address) = (nodes::my_id(&mut other), format!("127.0.0.1:{}", second.port()));
+    join(&first, &second);
+    // The second question comes after the node's first sample, and the third after that answer has been kept.
+    let mut calls = || {
+        let info = say(&mut other, "INFO commandstats").text();
+        info.split_once("cmdstat_statshistory:calls=")?.1.split(',').next()?.parse::<u32>().ok()
+    };
+    wait::until(DEADLINE, || calls().filter(|&calls| calls >= 3)).expect("the first node copies the history");
+    second.crash();
+    let monitor = login("monitor", "pw");
+    let past = await_json(port, &format!("history?node={id}"), &[&monitor], |_| true);
+    assert!(past["memory_of_primaries"].as_array().expect("steps").iter().any(Value::is_u64), "{past}");
+    let sums = await_json(port, "history", &[&monitor], |sums| sums["lacking"][179] == 1);
+    assert!(column(&sums["lacking_nodes"], "").contains(&address), "{sums}");
+}
+
+#[test]
+fn the_local_cluster_suggests_to_kill_a_primary_whose_console_it_has_not_named() {
+    for (options, victim, survivor) in [("--nodes 2", 1, 0), ("--nodes 1 --replicas 1", 0, 1)] {
+        let (dir, first) = (TempDir::new("console"), free_row(2));
+        let options = format!("{options} --admin-port {first}");
+        let cluster = Launcher::with_options(dir.path(), 2, &options.split(' ').collect::<Vec<_>>());
+        let log = cluster.wait_for(&format!("The console is at http://127.0.0.1:{}/", first + survivor), 1);
+        let pid = replicas::info(&mut Client::to_port(cluster.ports()[victim]), "server", "process_id");
+        let cli = format!("redis-cli -c -p {} ", cluster.ports()[usize::from(survivor)]);
+        assert!(log.contains(&format!("kill -9 {pid} ")) && log.contains(&cli), "{log}");
+    }
 }
 
 #[test]

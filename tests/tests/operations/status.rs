@@ -264,7 +264,11 @@ fn the_time_of_a_wait_is_shown_under_its_reason() {
     // A wait counts while it lasts.
     wait::until_ok("the wait is shown", AGREE, || {
         let Answer { text, .. } = status(&[server.port()], &["--no-wait"]);
-        text.contains(&format!("  - 127.0.0.1:{}: client_pause ", server.port())).then_some(()).ok_or(text)
+        let line = format!(
+            "last minute, clients have waited in sum:\n  - 127.0.0.1:{}: client_pause ",
+            server.port()
+        );
+        text.contains(&line).then_some(()).ok_or(text)
     });
     operator.call(&["CLIENT", "UNPAUSE"]).ok();
     writer.try_read().expect("a reply").ok();
@@ -277,5 +281,26 @@ fn the_time_of_a_wait_is_shown_under_its_reason() {
         info.lines().filter_map(|line| line.strip_prefix("wait_")?.split(':').next()).collect();
     assert!(!reasons.is_empty() && reasons.iter().all(|it| page.contains(&format!("| `{it}` |"))), "{info}");
     operator.call(&["CONFIG", "RESETSTAT"]).ok();
-    assert!(operator.call(&["INFO", "waits"]).text().contains("wait_client_pause:usec=0\r\n"));
+    assert!(
+        operator.call(&["INFO", "waits"]).text().contains("wait_client_pause:usec=0,last_minute_usec=0\r\n")
+    );
+}
+
+#[test]
+fn nodes_that_disagree_on_the_shards_and_a_new_primary_without_slots_are_named() {
+    let shard = Cluster::one_address(&Setup::subject(1).with("cluster-shards", "1"), 2);
+    let ports = shard.ports();
+    await_status(&ports, 0, "ok");
+    assert!(say(&mut shard.servers[0].client(), "CONFIG SET cluster-shards 2").is_error());
+    let new = Setup::subject(1).cluster().with("cluster-join", &format!("127.0.0.1:{}", ports[0]));
+    let new = new.with("cluster-shards", "2").with("cluster-replicas", "1").start();
+    let found = await_status(&ports, 1, "whose last migration has failed").to_string();
+    for part in [
+        "The nodes disagree on cluster-shards".into(),
+        format!("127.0.0.1:{} with a plain port", ports[0]),
+        format!("cluster-shards 2 (127.0.0.1:{})", new.port()),
+        format!("127.0.0.1:{} (waits for slots from node", new.port()),
+    ] {
+        assert!(found.contains(&part), "{part}: {found}");
+    }
 }

@@ -1,7 +1,7 @@
 // A chart of lines over time. Its legend has the newest values, or those at the pointer or the keyboard's cursor.
 
 import { h, redraw } from "./dom.js";
-import { clock } from "./format.js";
+import { clock, plural } from "./format.js";
 
 const HEIGHT = 100;
 const TONES = ["note", "second", "third"];
@@ -10,8 +10,8 @@ const TONES = ["note", "second", "third"];
 let cursor = null;
 
 /**
- * Returns a card with a chart. `lines` are pairs of a name and values, `time` has `end_ms` and `step_ms`, `format` words a
- * value, and `scaleFor` is one of the scales below.
+ * Returns a card with a chart. `lines` are pairs of a name and values, `time` has `end_ms`, `step_ms` and how many nodes
+ * each step is `lacking`, `format` words a value, and `scaleFor` is one of the scales below.
  */
 export function chart(title, lines, time, format, scaleFor) {
   const last = lines[0][1].length - 1;
@@ -26,21 +26,27 @@ export function chart(title, lines, time, format, scaleFor) {
   const drawing = h(
     "svg",
     { viewBox: `0 0 ${last} ${HEIGHT}`, preserveAspectRatio: "none", "aria-hidden": "true" },
+    h("path.lacking", { d: time.lacking.map((nodes, step) => (nodes > 0 ? band(step, last) : "")).join("") }),
     h("path.grid", { d: [HEIGHT, ...scale.marks.map(y)].map((height) => `M0 ${height}H${last}`).join("") }),
     lines.map(([, values], index) => paths(values, y, TONES[index], index === 0)).reverse(),
     cursor !== null && h("path.cursor", { d: `M${cursor} 0V${HEIGHT}` }),
   );
   const labels = scale.marks.map((mark) => h("span", { style: { top: `${y(mark)}%` } }, format(mark)));
   const timeOf = (step) => clock(time.end_ms - (last - step) * time.step_ms);
+  const lacking = time.lacking[Math.min(cursor ?? last, last)];
+  const remarks = [lacking > 0 && `without ${plural(lacking, "node")}`, cursor !== null && timeOf(cursor)];
   return h(
     "figure.card.stack.chart",
     { "data-key": title },
-    h("figcaption.spread", null, h("h2", null, title), h("span.muted.small", null, cursor === null ? "" : timeOf(cursor))),
+    h("figcaption.spread", null, h("h2", null, title), h("span.muted.small", null, remarks.filter(Boolean).join(" · "))),
     h("dl.legend", null, lines.map(value)),
     h("div.plot", controls(title, last, point), drawing, labels),
     h("div.spread.muted.small", null, h("span", null, `${Math.round((last * time.step_ms) / 60000)} min ago`), h("span", null, "now")),
   );
 }
+
+/** Returns the rectangle around a step. */
+const band = (step, last) => `M${Math.max(0, step - 0.5)} 0H${Math.min(last, step + 0.5)}V${HEIGHT}H${Math.max(0, step - 0.5)}z`;
 
 function controls(title, last, point) {
   return {

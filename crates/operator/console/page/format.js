@@ -22,11 +22,11 @@ export function duration(seconds) {
   return `${Math.floor(seconds / size)} ${unit}`;
 }
 
-/** Returns the local time of unix milliseconds, with the day unless that is today. */
+/** Returns the local time of unix milliseconds, with the date unless that is today. */
 export function clock(ms) {
   const date = new Date(ms);
   const isToday = date.toDateString() === new Date().toDateString();
-  const day = isToday ? "" : `${date.toLocaleDateString("en", { month: "short", day: "numeric" })}, `;
+  const day = isToday ? "" : `${date.toLocaleDateString("en", { year: "numeric", month: "short", day: "numeric" })}, `;
   return day + date.toLocaleTimeString("en-GB");
 }
 

@@ -14,6 +14,7 @@ export function charts(series) {
   const first = all.findIndex((value) => value !== null);
   const steps = MINUTES.map((minutes) => (minutes * 60000) / series.step_ms).find((steps) => first < 0 || steps >= all.length - first);
   const line = (name, key) => [name, series[key].slice(-steps)];
+  const time = { ...series, lacking: series.lacking.slice(-steps) };
   const byRole = (figure) => {
     const lines = ["primaries", "replicas"].map((role) => line(role, `${figure}_of_${role}`));
     const known = lines.filter(([, values]) => values.some((value) => value !== null));
@@ -24,10 +25,11 @@ export function charts(series) {
     h(
       "div.columns",
       { "data-key": "charts" },
-      chart("Operations per second", byRole("ops"), series, count, linear(1000)),
-      chart("Memory", byRole("memory"), series, bytes, linear(1024)),
-      chart("Latency of commands", latency, series, micros, logarithmic),
+      chart("Operations per second", byRole("ops"), time, count, linear(1000)),
+      chart("Memory", byRole("memory"), time, bytes, linear(1024)),
+      chart("Latency of commands", latency, time, micros, logarithmic),
     ),
+    series.lacking_nodes.length > 0 && hint(`Where a chart is shaded, it lacks figures of ${some(series.lacking_nodes, 3)}. A step at the edge of the shade may not be real.`),
     series.without_history.length > 0 &&
       hint(`${some(series.without_history, 3)}: in the charts only while a console is open. Only Ringslot nodes with admin-port keep a history.`),
   ];

@@ -1,7 +1,7 @@
 // Parts that several views have.
 
 import { h } from "./dom.js";
-import { some } from "./format.js";
+import { plural, some } from "./format.js";
 
 /** Returns a card with a title, and something at its right. */
 export function card(title, aside, ...content) {
@@ -37,6 +37,12 @@ export function gaps(list) {
   const reasons = [...new Set(list.map((gap) => gap.reason))];
   const nodes = (reason) => list.filter((gap) => gap.reason === reason).map((gap) => gap.node);
   return reasons.map((reason) => hint(`Nothing from ${some(nodes(reason), 3)}: ${reason}`));
+}
+
+/** Returns how many of these nodes a sum lacks, in words, or false. `noun` says what a node stands for. */
+export function lack(nodes, noun) {
+  const silent = nodes.filter((node) => !node.figures && node.silence).length;
+  return silent > 0 && `without ${silent} of ${plural(nodes.length, noun)}`;
 }
 
 /** Returns what `show` makes of the data of a result of the feed, or why there is none. */

@@ -3,6 +3,7 @@
 //! Some states are normal for a moment, such as a busy core or an open slot. The [`Adviser`] tells of these only when it has
 //! seen them at each look for the problem's time of patience.
 
+mod forming;
 mod outage;
 mod problems;
 mod refusals;
@@ -121,6 +122,7 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
     let mut seen = Seen::new();
     if is_cluster {
         outage::look(nodes, &mut seen);
+        forming::look(nodes, &mut seen);
     }
     // All nodes tell of the same risk.
     if let Some((risk, standing)) =

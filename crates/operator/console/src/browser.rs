@@ -12,7 +12,7 @@
 //! 4. The owner leaves out the keys that the user may not read there, and this module those that the user may not read here.
 
 mod key;
-mod names;
+pub(crate) mod names;
 pub mod value;
 
 use crate::keys::Rights;

@@ -4,12 +4,11 @@ use crate::info::Info;
 use crate::rates::Rates;
 use crate::stops::Stops;
 use crate::text::printable;
+use crate::waits::Wait;
 use serde::Serialize;
 
 /// The most cores of a node that are read.
 const MOST_CORES: usize = 256;
-/// The most reasons to wait that are kept.
-const MOST_WAITS: usize = 32;
 
 /// The codes of the errors with which a primary refuses writes.
 pub const REFUSALS: [&str; 3] = ["OOM", "NOREPLICAS", "MISCONF"];
@@ -38,7 +37,7 @@ pub struct Figures {
     pub cores: Vec<Core>,
     /// How many of the first cores are active. The others are parked.
     pub active_cores: usize,
-    /// The reasons for which clients have waited since the start, beginning with the longest.
+    /// The reasons for which clients have waited, beginning with the longest of the last minute.
     pub waits: Vec<Wait>,
     /// `None` if the node does not tell what stops all its cores.
     pub stops: Option<Stops>,
@@ -60,26 +59,6 @@ pub struct Compression {
     pub plain: u64,
     pub stored: u64,
     pub cpu_s: u64,
-}
-
-/// For how long the clients of a node have waited for one reason, in sum.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Wait {
-    pub reason: String,
-    pub ms: u64,
-}
-
-impl Wait {
-    fn read_all(info: &Info<'_>) -> Vec<Wait> {
-        let wait = |(name, line): (&str, Info<'_>)| Wait {
-            reason: printable(name.as_bytes()),
-            ms: line.number::<u64>("usec") / 1000,
-        };
-        let mut waits: Vec<Wait> = info.named("wait_").map(wait).filter(|wait| wait.ms > 0).collect();
-        waits.sort_unstable_by(|a, b| (b.ms, &a.reason).cmp(&(a.ms, &b.reason)));
-        waits.truncate(MOST_WAITS);
-        waits
-    }
 }
 
 /// The last second of a core.
@@ -113,6 +92,9 @@ pub struct Signs {
     pub refuses_with: Option<String>,
     /// Whether the plain port refuses new clients.
     pub is_plain_port_full: bool,
+    pub has_plain_port: bool,
+    /// The node's `cluster-shards`. Other servers do not tell.
+    pub wanted_shards: Option<usize>,
     /// How many series have a compaction rule into another slot.
     pub cross_slot_series: u64,
     /// Whether any client can add samples to these.
@@ -204,6 +186,8 @@ impl Figures {
                 is_out_of_memory: info.text("out_of_memory") == "1" || obstacle == "OOM",
                 refuses_with: is_error_code(obstacle).then(|| printable(obstacle.as_bytes())),
                 is_plain_port_full: info.text("plain_port_full") == "1",
+                has_plain_port: !info.text("plain_port_full").is_empty(),
+                wanted_shards: info.text("wanted_shards").parse().ok(),
                 cross_slot_series: info.number("cross_slot_series"),
                 cross_slot_rules_work: info.text("cross_slot_rules_work") == "1",
                 refusals: REFUSALS.map(|code| errors(code).map_or(0, |(_, line)| line.number("count"))),

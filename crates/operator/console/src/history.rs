@@ -3,21 +3,26 @@
 //! ```text
 //!     a node with admin-port   its own Sampler, all the time --> STATSHISTORY --.
 //!     any other node           INFO, LATENCY HISTOGRAM --> a Sampler here ------+--> History --> Series
+//!     a node that has died     this node's Archive of its STATSHISTORY ---------'
 //! ```
 //!
 //! 1. STATSHISTORY tells the ages of its samples, so the clocks of the nodes need not agree.
 //! 2. The samples of a node stay when it fails or leaves, until they are too old.
-//! 3. A sample stands in for a missing one after it, so that a late node makes no dent in a sum.
+//! 3. A sample stands in for one that is late or was skipped, so that a sum gets no dent. It does not outlast its node.
+//! 4. A series tells at which steps its sums lack a node.
 
+mod archive;
 mod sample;
 
+pub use archive::Archive;
 pub use sample::{READING, Sample, Sampler};
 
-use crate::nodes::Node;
+use crate::nodes::{Node, Way};
 use crate::replies::{Answer, Command, array_reply, reply};
+use resp::Response;
 use sample::{BUCKETS, percentile};
 use serde::Serialize;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The time between two samples.
 pub const STEP_MS: u64 = 5000;
@@ -60,17 +65,43 @@ pub struct Series {
     p999_us: Vec<Option<f32>>,
     /// The addresses of the nodes whose samples exist only while a console is open.
     without_history: Vec<String>,
+    /// How many nodes each step lacks. A step without any sample has 0.
+    lacking: Vec<usize>,
+    /// The addresses of the nodes that some step lacks.
+    lacking_nodes: BTreeSet<String>,
+}
+
+impl Track {
+    /// Returns the STATSHISTORY that has all samples which a track lacks.
+    fn question(track: Option<&Track>, now_ms: u64) -> Command {
+        match track.and_then(|track| now_ms.checked_sub(track.copied_ms?)) {
+            Some(..NEW_FOR_MS) => NEW_SAMPLES,
+            _ => ALL_SAMPLES,
+        }
+    }
+
+    /// Takes the rows of STATSHISTORY.
+    fn copy(&mut self, now_ms: u64, rows: &[Response]) {
+        let step = |age_ms| (now_ms + STEP_MS / 2).saturating_sub(age_ms) / STEP_MS;
+        let samples = rows.iter().take(STEPS).filter_map(Sample::from_row);
+        self.samples.extend(samples.map(|(age_ms, sample)| (step(age_ms), sample)));
+        self.copied_ms = Some(now_ms);
+    }
+
+    /// Returns the sample of a step, or the one that stands in for it (rule 3).
+    fn at(&self, step: u64, last: u64) -> Option<&Sample> {
+        let goes_on = step == last || self.samples.contains_key(&(step + 1));
+        self.samples.get(&step).or_else(|| self.samples.get(&step.checked_sub(1)?).filter(|_| goes_on))
+    }
 }
 
 impl History {
     /// Returns the commands that bring the samples of a node up to date.
     pub fn questions(&self, now_ms: u64, node: &Node) -> Vec<Command> {
-        let copied_ms = self.0.get(&node.id).and_then(|track| track.copied_ms);
-        match copied_ms.and_then(|ms| now_ms.checked_sub(ms)) {
-            _ if node.figures.is_none() => Vec::new(),
-            _ if !self.keeps_its_own(node) => READING.into(),
-            Some(..NEW_FOR_MS) => vec![NEW_SAMPLES],
-            _ => vec![ALL_SAMPLES],
+        match () {
+            () if node.figures.is_none() => Vec::new(),
+            () if !self.keeps_its_own(node) => READING.into(),
+            () => vec![Track::question(self.0.get(&node.id), now_ms)],
         }
     }
 
@@ -89,14 +120,25 @@ impl History {
                 }
                 track.read_ms = now_ms;
             } else if let Ok(rows) = array_reply(answer, 0) {
-                let step = |age_ms| (now_ms + STEP_MS / 2).saturating_sub(age_ms) / STEP_MS;
-                let samples = rows.iter().take(STEPS).filter_map(Sample::from_row);
-                track.samples.extend(samples.map(|(age_ms, sample)| (step(age_ms), sample)));
-                track.copied_ms = Some(now_ms);
+                track.copy(now_ms, rows);
             } else if !is_passing(answer) {
                 track.refused_by = Some(figures.signs.run_id.clone());
             }
         }
+        self.forget_old(now_ms, nodes);
+    }
+
+    /// Takes the samples of the archive that this history lacks.
+    pub fn complete(&mut self, archive: &Archive) {
+        for (id, archived) in &archive.history.0 {
+            let samples = &mut self.0.entry(id.clone()).or_default().samples;
+            for (step, sample) in &archived.samples {
+                samples.entry(*step).or_insert_with(|| sample.clone());
+            }
+        }
+    }
+
+    fn forget_old(&mut self, now_ms: u64, nodes: &[Node]) {
         let kept = (now_ms / STEP_MS).saturating_sub(STEPS as u64)..=now_ms / STEP_MS + 1;
         self.0.retain(|id, track| {
             track.samples.retain(|step, _| kept.contains(step));
@@ -118,11 +160,21 @@ impl History {
             without_history: nodes.iter().filter(lacks_history).map(|node| node.address.clone()).collect(),
             ..Series::default()
         };
+        // Outside of a cluster, no figures are expected of other nodes.
+        let is_expected = |node: &&Node| {
+            is_wanted(&node.id) && !node.is_witness && (node.way != Way::None || node.silence.is_some())
+        };
+        let expected: Vec<(&Node, Option<&Track>)> =
+            nodes.iter().filter(is_expected).map(|node| (node, self.0.get(&node.id))).collect();
         for step in (last + 1).saturating_sub(STEPS as u64)..=last {
-            let near = tracks
-                .iter()
-                .filter_map(|track| track.samples.range(step.saturating_sub(1)..=step).next_back());
-            series.add_step(&near.map(|(_, sample)| sample).collect::<Vec<_>>());
+            let samples: Vec<&Sample> = tracks.iter().filter_map(|track| track.at(step, last)).collect();
+            let lacks = |track: Option<&Track>| {
+                !samples.is_empty() && track.and_then(|it| it.at(step, last)).is_none()
+            };
+            let lacking = expected.iter().filter(|(_, track)| lacks(*track)).map(|(node, _)| &node.address);
+            series.lacking.push(lacking.clone().count());
+            series.lacking_nodes.extend(lacking.cloned());
+            series.add_step(&samples);
         }
         series
     }
@@ -163,11 +215,10 @@ mod tests {
     use super::sample::tests::reading;
     use super::*;
     use crate::testing::{answering, words};
-    use resp::Response;
 
-    const NOW_MS: u64 = 1_000_000_000;
+    pub const NOW_MS: u64 = 1_000_000_000;
 
-    fn rows(rows: &[&str]) -> Answer {
+    pub fn rows(rows: &[&str]) -> Answer {
         Ok(vec![Response::Array(rows.iter().copied().map(words).collect())])
     }
 
@@ -189,6 +240,20 @@ mod tests {
         assert_eq!(history.series(NOW_MS, &[], Some("b")).ops_of_primaries[STEPS - 1], Some(1));
         history.handle_answers(NOW_MS + 200 * STEP_MS, &[], &[]);
         assert!(history.0.is_empty());
+    }
+
+    #[test]
+    fn a_sum_tells_which_nodes_it_lacks_and_counts_no_shard_twice() {
+        let nodes = answering(&["a master,fail -", "b master - 0", "c master,fail - 1"]);
+        let mut history = History::default();
+        // The node a has died, and b has taken over. Nothing is known of c.
+        history.0.entry("a".into()).or_default().copy(NOW_MS, &[words("10000 0 1 5")]);
+        history.handle_answers(NOW_MS, &nodes[1..2], &[rows(&["0 0 1 5", "5000 0 1 5", "10000 1 1 5"])]);
+        let all = history.series(NOW_MS, &nodes, None);
+        assert_eq!(all.memory_of_primaries[STEPS - 4..], [None, Some(5), Some(5), Some(5)]);
+        assert_eq!(all.lacking[STEPS - 4..], [0, 1, 2, 2]);
+        assert_eq!(Vec::from_iter(all.lacking_nodes), ["h:1", "h:3"]);
+        assert!(history.series(NOW_MS, &nodes, Some("a")).lacking_nodes.is_empty());
     }
 
     #[test]

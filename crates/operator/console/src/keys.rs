@@ -2,11 +2,12 @@
 //!
 //! HOTKEYS, BIGKEYS and SLOWLOG name any key to a user who may run them. The console shows less: it leaves out the keys
 //! that the user may not read, and shows the arguments of slow commands only to a user who may read all keys
-//! and has the login that values need.
+//! and has the login that values need. A user without any key is one for monitoring: it sees all names, and can open none.
 
+use crate::browser::names;
 use crate::nodes::Node;
 use crate::replies::{Answer, Command, Gap, array, array_reply, bytes, field, number};
-use crate::text::printable;
+use crate::text::{printable, printable_argument};
 use resp::Response;
 use serde::Serialize;
 use slot::slot_of;
@@ -18,6 +19,7 @@ const MOST_ROWS: usize = 20;
 const MOST_ARGUMENTS: usize = 8;
 
 const SLOW: Command = &["SLOWLOG", "GET", "20"];
+const SLOW_WITH_USERS: Command = &["SLOWLOG", "GET", "20", "WITHUSER"];
 const HOT: Command = &["HOTKEYS", "GET"];
 const BIG: Command = &["BIGKEYS", "GET", "20"];
 
@@ -27,6 +29,8 @@ pub trait Rights {
     fn may_read(&self, db: u64, key: &[u8]) -> bool;
     /// Returns whether the user may read every key and every channel.
     fn may_read_all(&self) -> bool;
+    /// Returns whether the user may read no key at all.
+    fn may_read_none(&self) -> bool;
 }
 
 /// The three lists.
@@ -55,6 +59,16 @@ struct Key {
     figure: u64,
     /// The type of a big key.
     kind: Option<String>,
+    /// `None` if the user may not read the key.
+    link: Option<Link>,
+}
+
+/// How the browser finds a key.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+struct Link {
+    pattern: String,
+    /// A very long name has none.
+    id: Option<String>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
@@ -67,16 +81,24 @@ struct SlowCommand {
     left_out: usize,
     client: String,
     client_name: String,
+    /// `None` if the node does not tell it.
+    user: Option<String>,
 }
 
 /// Returns the commands by which a node tells its lists. A replica has the big keys of its primary.
 pub fn questions(node: &Node) -> Vec<Command> {
+    let slow = if names_users(node) { SLOW_WITH_USERS } else { SLOW };
     match () {
         () if node.figures.is_none() => Vec::new(),
-        () if !node.is_ringslot() => vec![SLOW],
-        () if node.primary.is_some() && !node.is_myself => vec![SLOW, HOT],
-        () => vec![SLOW, HOT, BIG],
+        () if !node.is_ringslot() => vec![slow],
+        () if node.primary.is_some() && !node.is_myself => vec![slow, HOT],
+        () => vec![slow, HOT, BIG],
     }
+}
+
+/// Returns whether a node knows WITHUSER. That came with INFO stops, after Ringslot 0.9.
+fn names_users(node: &Node) -> bool {
+    node.figures.as_ref().is_some_and(|figures| figures.stops.is_some())
 }
 
 impl Keys {
@@ -84,10 +106,12 @@ impl Keys {
     pub fn read(nodes: &[Node], answers: &[Answer], rights: &impl Rights, sees_values: bool) -> Keys {
         let mut keys = Keys { needs_login: !sees_values, ..Keys::default() };
         let shows_arguments = sees_values && rights.may_read_all();
-        for (node, answer) in nodes.iter().zip(answers).filter(|(node, _)| node.figures.is_some()) {
-            let list = |index| match index == 0 || node.is_ringslot() {
-                true => array_reply(answer, index),
-                false => Err("only Ringslot nodes tell this".into()),
+        let is_expected = |node: &Node| node.figures.is_some() || node.silence.is_some();
+        for (node, answer) in nodes.iter().zip(answers).filter(|(node, _)| is_expected(node)) {
+            let list = |index| match &node.silence {
+                Some(why) => Err(why.clone()),
+                None if index == 0 || node.is_ringslot() => array_reply(answer, index),
+                None => Err("only Ringslot nodes tell this".into()),
             };
             keys.slow.add(node, list(0), |row| slow_command(node, row, shows_arguments));
             keys.hot.add(node, list(1), |row| key(node, row, "qps", rights));
@@ -119,29 +143,42 @@ impl<T> List<T> {
 
 fn key(node: &Node, row: &Response, figure: &str, rights: &impl Rights) -> Option<Key> {
     let (name, db) = (bytes(field(row, "key")?)?, number(field(row, "db")?)?);
-    rights.may_read(db, name).then_some(Key {
+    let link = rights.may_read(db, name).then(|| Link { pattern: names::typed(name), id: names::id(name) });
+    (link.is_some() || rights.may_read_none()).then_some(Key {
         name: printable(name),
         node: node.address.clone(),
         db,
         slot: slot_of(name).get(),
         figure: number(field(row, figure)?)?,
         kind: field(row, "type").and_then(bytes).map(printable),
+        link,
     })
 }
 
 fn slow_command(node: &Node, row: &Response, shows_arguments: bool) -> Option<SlowCommand> {
-    let [_id, ended_s, took_us, words, client, client_name, ..] = array(row)? else { return None };
+    let [_id, ended_s, took_us, words, client, client_name, more @ ..] = array(row)? else { return None };
     let words = array(words)?;
+    let (words, dropped) =
+        match words.split_last().and_then(|(last, rest)| Some((rest, count_of_more(last)?))) {
+            Some((rest @ [_, ..], dropped)) => (rest, dropped),
+            _ => (words, 0),
+        };
     let shown = words.len().min(if shows_arguments { 1 + MOST_ARGUMENTS } else { 1 });
     Some(SlowCommand {
         node: node.address.clone(),
         ended_s: number(ended_s)?,
         took_us: number(took_us)?,
-        words: words[..shown].iter().filter_map(bytes).map(printable).collect(),
-        left_out: words.len() - shown,
+        words: words[..shown].iter().filter_map(bytes).map(printable_argument).collect(),
+        left_out: (words.len() - shown).saturating_add(dropped),
         client: printable(bytes(client)?),
         client_name: printable(bytes(client_name)?),
+        user: more.first().filter(|_| names_users(node)).and_then(bytes).map(printable),
     })
+}
+
+/// Reads the last word of a command that the log has shortened.
+fn count_of_more(word: &Response) -> Option<usize> {
+    str::from_utf8(bytes(word)?).ok()?.strip_prefix("... (")?.strip_suffix(" more arguments)")?.parse().ok()
 }
 
 #[cfg(test)]
@@ -171,5 +208,23 @@ mod tests {
         assert_eq!((some.slow.rows[0].words.join(" ").as_str(), some.slow.rows[0].left_out), ("SET", 2));
         let anonymous = Keys::read(&nodes, &answers, &Prefix(""), false);
         assert_eq!((&anonymous.slow, anonymous.needs_login), (&some.slow, true));
+        let monitor = Keys::read(&nodes, &answers, &Prefix::NO_KEY, true);
+        assert_eq!((names(&monitor.hot).as_str(), &monitor.slow), ("secret app:1", &some.slow));
+        assert!(monitor.hot.rows.iter().all(|key| key.link.is_none()) && some.hot.rows[0].link.is_some());
+    }
+
+    #[test]
+    fn a_silent_node_is_a_gap_and_arguments_that_the_log_has_dropped_are_counted() {
+        let nodes = answering(&["a master - 0", "b master,fail - 1"]);
+        let mut slow = [1, 50, 9000].map(Response::Integer).to_vec();
+        slow.extend([
+            Response::Array(["DEL", "k", "... (40 more arguments)"].map(text).to_vec()),
+            text(""),
+            text(""),
+        ]);
+        let answers = [Ok(vec![Response::Array(vec![Response::Array(slow)])]), Ok(Vec::new())];
+        let keys = Keys::read(&nodes, &answers, &Prefix(""), true);
+        assert_eq!((keys.slow.rows[0].words.len(), keys.slow.rows[0].left_out), (2, 40));
+        assert_eq!(keys.slow.gaps, [nodes[1].gap("the cluster bus does not reach it")]);
     }
 }

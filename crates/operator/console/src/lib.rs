@@ -37,5 +37,6 @@ pub mod summary;
 mod testing;
 pub mod text;
 pub mod timeline;
+mod waits;
 
 pub use replies::{Answer, Call, Command, Gap, call};

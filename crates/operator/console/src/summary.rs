@@ -6,10 +6,10 @@ mod terminal;
 
 use crate::advice::{Finding, Severity};
 use crate::directives::Directives;
-use crate::figures::Wait;
 use crate::nodes::{Health, Link, Node};
 use crate::service::{Service, State};
 use crate::stops::Stops;
+use crate::waits::Wait;
 use serde::Serialize;
 
 /// The state of a cluster, or of a standalone node with its replicas. Displayed, it is a text for a terminal.

@@ -57,6 +57,10 @@ pub fn telling(lines: &[&str], cluster_infos: &[&str]) -> Vec<Node> {
 /// A user who may run all commands, and read the keys that begin with this text.
 pub struct Prefix(pub &'static str);
 
+impl Prefix {
+    pub const NO_KEY: Prefix = Prefix("no key begins so");
+}
+
 impl Rights for Prefix {
     fn may_read(&self, _: u64, key: &[u8]) -> bool {
         key.starts_with(self.0.as_bytes())
@@ -64,6 +68,10 @@ impl Rights for Prefix {
 
     fn may_read_all(&self) -> bool {
         self.0.is_empty()
+    }
+
+    fn may_read_none(&self) -> bool {
+        self.0 == Prefix::NO_KEY.0
     }
 }
 

@@ -53,7 +53,8 @@ impl Purpose {
             Purpose::Search => (TlsRule::Either, "+cluster|syncslots ~*"),
             // This logs in as the user that the command names. As in Redis, the rule also holds outside of a cluster.
             Purpose::Migrate => (TlsRule::Cluster, "+select +restore +restore-asking"),
-            // This logs in as the user who looks at the console, and leaves out what that user may not run.
+            // This logs in as the user who looks at the console, or as `masteruser` for the copies of histories. It leaves out
+            // what that user may not run.
             Purpose::Console => (TlsRule::Cluster, ""),
         };
         Needs { tls, rights }

@@ -1,4 +1,5 @@
-// The browser for keys: a search by the pattern behind the slash, and the value of one key.
+// The browser for keys: a search by the pattern behind the slash, and the value of one key. An address may also name that key:
+// #browse/PATTERN/DB/ID.
 
 import { h, redraw } from "../dom.js";
 import { bytes, percent, plural, whole } from "../format.js";
@@ -12,7 +13,20 @@ const MOST_GAPS = 8;
 export const TITLE = "Browse";
 export const needs = () => [];
 
+/** Returns the address that searches for a key, and opens it at once if it has an id. */
+export const keyAddress = (db, { pattern, id }) => `#browse/${encodeURIComponent(pattern)}${id === null ? "" : `/${db}/${id}`}`;
+
 let search = null;
+/** The address whose key has been opened. */
+let followed = null;
+
+/** Opens the key that the address names, once for each time that the user comes to it. */
+function follow() {
+  const [, db, hex] = location.hash.match(/^#browse\/[^/]*\/(\d+)\/([0-9a-f]*)$/) ?? [];
+  if (db && followed !== location.hash) choose({ id: `${db} ${hex}`, db, hex });
+  followed = location.hash;
+}
+addEventListener("hashchange", () => (followed = null));
 
 function begin(pattern) {
   search?.stop();
@@ -22,6 +36,7 @@ function begin(pattern) {
 
 export function show(_, pattern) {
   if (search?.pattern !== pattern) begin(pattern);
+  follow();
   return [form(pattern), missing([...search.gaps.values()]), h("div.columns.wide", { "data-key": "browser" }, list(search), valueCard())];
 }
 

@@ -2,16 +2,16 @@
 
 import { h } from "../dom.js";
 import { bytes, duration, plural, whole } from "../format.js";
-import { card, hint, loaded, nodeChoice, sum, table } from "../parts.js";
+import { card, hint, lack, loaded, nodeChoice, sum, table } from "../parts.js";
 
 export const TITLE = "Clients";
 export const needs = (id) => [id ? `clients?node=${encodeURIComponent(id)}` : "clients"];
 
-export function show({ nodes }, id, result) {
+export function show({ nodes, is_cluster }, id, result) {
   const chosen = id || nodes.find((node) => node.is_myself)?.id;
   const total = sum(nodes.map((node) => node.figures?.clients));
   return [
-    h("div.spread", null, nodeChoice("clients", nodes, chosen), hint(`${plural(total, "client")} on all nodes`)),
+    h("div.spread", null, nodeChoice("clients", nodes, chosen), hint(`${plural(total, "client")} ${lack(nodes, "node") || (is_cluster ? "on all nodes" : "on this node")}`)),
     loaded(result, lists),
   ];
 }

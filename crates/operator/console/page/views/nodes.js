@@ -56,20 +56,20 @@ function figures({ product, version, uptime_s, memory, maxmemory, compression, m
     h("span.number.muted", null, `${count(ops_per_s)} ops/s`),
   ];
   const rate = hitRate([lookups]);
-  const waited = waits.filter(({ ms }) => ms >= 1000).map(({ reason, ms }) => `${duration(Math.floor(ms / 1000))} for ${reason}`);
+  const waited = waits.filter((wait) => wait.last_minute_ms >= 1000).map((wait) => `${duration(wait.last_minute_ms / 1000)} for ${wait.reason}`);
   const cause = (one) => [h("br"), `${Math.round(one.percent)} % for ${one.kind} `, h("code", null, one.name)];
   const limit = maxmemory > 0 ? ` of ${bytes(maxmemory)}` : "";
   return [
     cores.length > 0 ? h("div.cores.small", null, cores.slice(0, active_cores).map(core)) : h("p.small", null, `${count(ops_per_s)} ops/s. ${product} does not tell the load of cores.`),
     active_cores < cores.length ? hint(`Active cores: ${active_cores} of ${cores.length}. The others are parked until the load needs them.`) : null,
     stops?.percent >= 1 ? hint(`All cores stood still for ${Math.round(stops.percent)} % of the last ten seconds.`, stops.causes.map(cause)) : null,
-    waited.length > 0 ? hint(`Clients have waited, in sum: ${waited.join(", ")}.`) : null,
+    waited.length > 0 ? hint(`In the last minute, clients have waited in sum: ${waited.join(", ")}.`) : null,
     compression && hint(`Compression keeps ${bytes(compression.plain)} of values in ${bytes(compression.stored)}. It has taken ${duration(compression.cpu_s)} of CPU time.`),
     miss_ratios && missCurve(miss_ratios, maxmemory),
     hint(
       `${bytes(memory)}${limit} · ${count(keys)} keys · ${plural(clients, "client")}`,
       h("br"),
-      `${rate === null ? "No lookups" : `Hit rate ${percent(rate)}`} · ${count(lookups.evictions)} keys evicted`,
+      `Since the start: ${rate === null ? "no lookups" : `hit rate ${percent(rate)}`} · ${count(lookups.evictions)} keys evicted`,
       h("br"),
       `${product} ${version} · up for ${duration(uptime_s)}`,
     ),

@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { bytes, count, percent, plural, whole } from "../format.js";
 import { charts } from "../history.js";
-import { card, hint, hitRate, loaded, meter, nodeLink, status, sum, swatch, table, trouble, whereabouts } from "../parts.js";
+import { card, hint, hitRate, lack, loaded, meter, nodeLink, status, sum, swatch, table, trouble, whereabouts } from "../parts.js";
 import { eventList } from "./timeline.js";
 
 const MOST_PLACES = 8;
@@ -38,18 +38,20 @@ function totals({ nodes, shards, is_cluster, service, isStale }) {
   const total = (some, figure) => sum(some.map((node) => node.figures?.[figure]));
   const owners = is_cluster ? shards.map((shard) => shard.primary) : nodes;
   const rates = nodes.map((node) => node.figures?.rates).filter(Boolean);
+  const [ofShards, ofNodes] = [lack(owners, is_cluster ? "shard" : "node"), lack(nodes, "node")];
   const served = () => h(`span${service.state === "up" ? "" : ".critical.toned"}`, null, whole(service.slots_served));
   const facts = [
     is_cluster && ["Shards", whole(shards.length)],
     ["Nodes online", `${nodes.filter((node) => node.health === "online").length} of ${nodes.length}`],
     is_cluster && ["Slots served", isStale ? "unknown" : served()],
-    ["Keys", count(total(owners, "keys"))],
-    ["Memory", bytes(total(nodes, "memory"))],
-    ["Clients", count(total(nodes, "clients"))],
-    ["Hit rate", percent(hitRate(rates))],
-    ["Evictions/s", count(rates.length > 0 ? sum(rates.map((rate) => rate.evictions)) : null)],
+    ["Keys", count(total(owners, "keys")), ofShards],
+    ["Memory", bytes(total(nodes, "memory")), ofNodes],
+    ["Clients", count(total(nodes, "clients")), ofNodes],
+    ["Hit rate", percent(hitRate(rates)), ofShards],
+    ["Evictions/s", count(rates.length > 0 ? sum(rates.map((rate) => rate.evictions)) : null), ofShards],
   ];
-  return h("dl.card.facts", null, facts.filter(Boolean).map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value))));
+  const fact = ([name, value, lacks]) => h("div", null, h("dt", null, name), h("dd", null, value), lacks && h("dd.lack.warning.toned", null, lacks));
+  return h("dl.card.facts", null, facts.filter(Boolean).map(fact));
 }
 
 /** Returns the running migrations, each as its source sees it. Only the target tells of one that comes from Valkey. */

@@ -37,7 +37,7 @@ function plot(samples) {
     h("path.grid", { d: marks.map((mark) => `M0 ${y(mark).toFixed(2)}H${SIZE}`).join("") }),
     h("path.note", { d: `M${samples.map(({ time, value }) => `${x(time).toFixed(2)},${y(value).toFixed(2)}`).join(" ")}` }),
   );
-  const labels = marks.map((mark) => h("span", { style: { top: `${y(mark)}%` } }, String(Number(mark.toPrecision(6)))));
+  const labels = marks.map((mark) => h("span", { style: { top: `${y(mark)}%` } }, String(mark)));
   return h(
     "figure.stack.chart",
     { "aria-label": `Values from ${low} to ${high}` },

@@ -21,12 +21,13 @@ export function show(cluster, by, stats) {
   for (const shard of cluster.shards) for (const [first, last] of shard.primary.slots) owners.fill(shard, first, last + 1);
   const open = new Set(cluster.nodes.flatMap((node) => node.open_slots));
   const [figure, values] = [FIGURES.get(by), stats?.data?.[by]];
+  const isKnown = (slot) => stats?.data && !stats.data.gaps.some((gap) => gap.node === owners[slot]?.primary.address);
   const describe = (slot) => [
     h("strong", null, `Slot ${slot}`),
     owners[slot] ? ` · shard ${owners[slot].number}, ${owners[slot].primary.address}` : " · no owner",
     open.has(slot) && " · being moved",
-    stats?.data && ` · ${plural(stats.data.keys[slot], "key")}`,
-    by === "load" && values && ` · ${micros(values[slot])} of CPU time per second`,
+    isKnown(slot) && ` · ${plural(stats.data.keys[slot], "key")}`,
+    by === "load" && values && isKnown(slot) && ` · ${micros(values[slot])} of CPU time per second`,
   ];
   const [colourOf, legend] = figure ? byFigure(figure, values, stats) : byOwner(owners, open, cluster.service.unserved);
   const shards = shardTable(cluster.shards, figure, values, stats?.data?.gaps);

@@ -32,14 +32,18 @@ export function valueCard() {
   return h(
     "section.card.stack.value",
     { "data-key": key.id, "aria-label": "Value" },
-    h("div.spread", null, h("h2", null, h("code", null, key.name || '""')), again),
-    data ? [data.key && facts(data.key), data.note ? h("p.muted", null, data.note) : contents(data)] : [h("p.muted", null, error ?? "Loading…"), login],
+    h("div.spread", null, h("h2", null, h("code", null, (key.name ?? data?.key?.name ?? "…") || '""')), again),
+    data ? [data.key && facts(data.key), data.note ? h("p.muted", null, data.note) : [contents(data), escapes(data)]] : [h("p.muted", null, error ?? "Loading…"), login],
   );
 }
 
 function facts(key) {
   const expiry = key.ttl_ms === null ? "no TTL" : `TTL ${ttl(key)}`;
   return hint([key.kind, length(key), `${bytes(key.memory)} of memory`, expiry, `db ${key.db} on ${key.node}`].filter(Boolean).join(" · "));
+}
+
+function escapes({ rows }) {
+  return rows.flat().some((cell) => cell.has_escapes) && hint("Bytes that are no text are shown as ", h("code", null, "\\xff"), ".");
 }
 
 function cell({ text, left_out }) {

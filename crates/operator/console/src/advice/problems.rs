@@ -136,6 +136,26 @@ pub const NOT_SPREAD: Problem = problem(
     "A better layout exists. If the cluster does not move to it by itself, move roles with CLUSTER FAILOVER, and replicas with \
      CLUSTER REPLICATE.",
 );
+pub const SHARDS_DIFFER: Problem = problem(
+    Warning,
+    3,
+    "The nodes disagree on cluster-shards",
+    "A new node may get the wrong role, or no slots. Set the same number on all nodes. A node with a plain port refuses more than 1, and \
+     gives no slots away: see \"Give up the one address\" in the manual.",
+);
+pub const OLD_SHARD_NUMBERS: Problem = problem(
+    Note,
+    0,
+    "Some nodes have an old cluster-shards",
+    "The cluster has all shards that its nodes ask for. Set the same number on all nodes. Pods of the Helm chart get it when they restart.",
+);
+pub const NEW_NODE_WAITS: Problem = problem(
+    Warning,
+    10,
+    "A new node gets no role, or not all its slots",
+    "Look the reason up under \"a new node gets no role\" in the manual. If a migration has failed, the log of the node that has the slots \
+     tells why, such as a plain port.",
+);
 pub const STOP_WAITS: Problem = problem(
     Warning,
     0,

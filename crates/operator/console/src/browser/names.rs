@@ -1,5 +1,7 @@
 //! Carries names and patterns, which may be any bytes, through the text of a URL.
 
+use crate::text::{escaped, shown_part};
+
 /// The most bytes of a name that has an id. A request has room for twice as many digits.
 const LONGEST: usize = 4096;
 
@@ -17,6 +19,14 @@ fn byte_of(digits: &[u8]) -> Option<u8> {
     let [high, low] = digits else { return None };
     let digit = |digit: &u8| char::from(*digit).to_digit(16);
     u8::try_from(digit(high)? * 16 + digit(low)?).ok()
+}
+
+/// Returns what to type to find a name. Of a long name, it has the beginning.
+pub fn typed(name: &[u8]) -> String {
+    let shown = shown_part(name);
+    let literal =
+        ["*", "?", "["].iter().fold(escaped(shown, &[]), |text, it| text.replace(it, &format!("\\{it}")));
+    literal + if shown.len() < name.len() { "*" } else { "" }
 }
 
 /// Returns the glob pattern for one that was typed. That may have the escapes with which the console shows names.
@@ -54,6 +64,10 @@ mod tests {
         assert_eq!(id(&name).and_then(|id| of_id(&id)).as_ref(), Some(&name));
         assert!(syntax::glob::matches(&pattern(&printable(&name)), &name));
         assert!(!syntax::glob::matches(&pattern(r"\x2a"), b"other"));
+        for name in [&br"a*[b]?\"[..], &[b'*'; 2000]] {
+            let finds = |other: &[u8]| syntax::glob::matches(&pattern(&typed(name)), other);
+            assert!(finds(name) && !finds(br"axb?\"));
+        }
         assert_eq!(pattern(r"a*\x\"), br"a*\x\");
         assert_eq!(["", "6", "+6", "zz", "é"].map(of_id), [Some(Vec::new()), None, None, None, None]);
     }

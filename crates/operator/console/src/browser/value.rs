@@ -4,7 +4,7 @@ use super::key::Key;
 use super::{BrowsingRights, Owners, explain, names};
 use crate::nodes::Node;
 use crate::replies::{Answer, Call, UNKNOWN_FORM, array, bytes, number, reply};
-use crate::text::printable_lines;
+use crate::text::{printable_value, whole_characters};
 use resp::Response;
 use serde::Serialize;
 use slot::slot_of;
@@ -35,6 +35,8 @@ pub struct Value {
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct Cell {
     text: String,
+    /// Whether the text has escapes for bytes.
+    has_escapes: bool,
     /// How many bytes follow those that are shown.
     left_out: u64,
 }
@@ -105,10 +107,10 @@ impl Cell {
         let first = bytes(&cell[0])?;
         let first = &first[..first.len().min(*room)];
         *room -= first.len();
-        Some(Cell {
-            text: printable_lines(first),
-            left_out: number(&cell[1])?.saturating_sub(first.len() as u64),
-        })
+        let length = number(&cell[1])?;
+        let shown = if length > first.len() as u64 { whole_characters(first) } else { first };
+        let (text, has_escapes) = printable_value(shown);
+        Some(Cell { text, has_escapes, left_out: length.saturating_sub(shown.len() as u64) })
     }
 }
 
@@ -126,7 +128,10 @@ mod tests {
 
     #[test]
     fn a_value_is_text_that_tells_what_it_leaves_out() {
-        assert_eq!(read("string").rows, [[Cell { text: "<b>\n\\xff".into(), left_out: 4 }]]);
+        assert_eq!(
+            read("string").rows,
+            [[Cell { text: "<b>\n\\xff".into(), has_escapes: true, left_out: 4 }]]
+        );
     }
 
     #[test]

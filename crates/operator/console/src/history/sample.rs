@@ -22,6 +22,9 @@ const WATCHING: &[&str] = &[
     "config|get",
     "statshistory",
     "client|list",
+    "client|setinfo",
+    "auth",
+    "reset",
     "replconf",
 ];
 /// Readings that are further apart give no sample.

@@ -3,6 +3,7 @@
 use super::{Condition, Row, Summary};
 use crate::advice::Severity;
 use crate::text::printable_message;
+use crate::waits::Wait;
 use slot::SLOT_COUNT;
 use std::fmt;
 
@@ -63,12 +64,11 @@ fn write_table(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
     })
 }
 
-/// Writes the reasons for which the clients of each node have waited for a second or more.
+/// Writes the reasons for which the clients of each node have waited for a second or more in the last minute.
 fn write_waits(f: &mut fmt::Formatter<'_>, rows: &[Row]) -> fmt::Result {
-    let mut heading = Some("\nClients have waited, in sum since the start:");
+    let mut heading = Some("\nIn the last minute, clients have waited in sum:");
     for row in rows {
-        let long = row.waits.iter().filter(|wait| wait.ms >= 1000);
-        let waits: Vec<String> = long.map(|wait| format!("{} {} s", wait.reason, wait.ms / 1000)).collect();
+        let waits: Vec<String> = row.waits.iter().filter_map(Wait::describe).collect();
         if !waits.is_empty() {
             heading.take().into_iter().try_for_each(|heading| writeln!(f, "{heading}"))?;
             write_item(f, format!("{}: {}", row.address, waits.join(", ")))?;

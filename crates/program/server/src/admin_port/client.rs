@@ -11,27 +11,10 @@ use node::{Answer, Inquiry};
 use resp::{Args, OwnedBatch, Response, ResponseReader};
 use runtime::mailbox::Sender;
 use state::clients::Session;
+use state::clients::watching::READS;
 use state::error::Way;
 use std::rc::Rc;
 use std::sync::Arc;
-
-/// The commands that the admin port runs. None of them changes anything, or waits for a key.
-const READS: &[&str] = &[
-    "bigkeys|get",
-    "browse|keys",
-    "browse|value",
-    "client|list",
-    "cluster|info",
-    "cluster|nodes",
-    "cluster|shards",
-    "cluster|slot-stats",
-    "config|get",
-    "hotkeys|get",
-    "info",
-    "latency|histogram",
-    "slowlog|get",
-    "statshistory",
-];
 
 const NO_ANSWER: &str = "TIMEOUT the node has not answered in time";
 
@@ -75,6 +58,19 @@ impl Client {
     pub fn of_node(node: &Rc<Node>) -> Client {
         let own: Arc<str> = Arc::from("admin-port");
         Client::new(node, Session { peer: Arc::clone(&own), local: own, ..Session::nobody() }, None)
+    }
+
+    /// Makes the client as which the node logs in at other nodes. Returns `None` if its own users would refuse that login.
+    pub fn of_masteruser(node: &Rc<Node>) -> Option<Client> {
+        let (config, mut session) = (node.config(), Client::of_node(node).session);
+        let (users, name) = (config.users(), config.masteruser().unwrap_or(acl::DEFAULT));
+        let user = match config.masterauth() {
+            Some(password) => users.log_in(name, password)?,
+            None => (!users.need_login()).then_some(acl::UserId::DEFAULT)?,
+        };
+        session.log_in(user, users);
+        let login = config.masterauth().map(|it| Login { user: name.to_vec(), password: it.to_vec() });
+        Some(Client::new(node, session, login))
     }
 
     /// Returns the name of the user.

@@ -8,7 +8,7 @@
 //!
 //! 1. Users share nothing that came from a node: each login has its own cache and its own connections. A change of the users
 //!    makes them start anew.
-//! 2. The timeline is the exception. It follows from the list of the nodes, so a user sees it who may see that list.
+//! 2. The timeline and the archive of histories are the exceptions. A user sees them who may list the nodes, or run STATSHISTORY.
 //! 3. Values, and the arguments of slow commands, need a login with a password, or `admin-show-values yes`. A web browser sends no
 //!    password until it is refused, so `/login` is the page for those who have shown one.
 //!
@@ -24,9 +24,9 @@ pub use peers::FILES;
 use super::{Client, Node};
 use console::browser::Search;
 use console::browser::value::Lookup;
-use console::timeline::Timeline;
 use http::{Request, Response, Status};
 use peers::Peers;
+use recorder::Records;
 use rights::{Identity, has_shown_password, sees_values};
 use runtime::clock;
 use runtime::control::Ctx;
@@ -44,7 +44,7 @@ const KEPT_FOR: Duration = Duration::from_secs(300);
 pub struct Console {
     node: Rc<Node>,
     peers: Rc<Peers>,
-    timeline: Rc<RefCell<Timeline>>,
+    records: Rc<Records>,
     /// The viewer that has asked last is the last.
     viewers: Used<Rc<Viewer>>,
 }
@@ -55,9 +55,9 @@ type Used<T> = Rc<RefCell<Vec<(u64, T)>>>;
 impl Console {
     /// Makes the console, and starts the tasks that keep its history and its timeline.
     pub fn start(node: &Rc<Node>) -> Console {
-        let (timeline, viewers) = (recorder::start(node), Rc::default());
+        let (peers, viewers) = (Peers::start(node), Rc::default());
         node.cx.spawn_kept(drop_unused(node.cx.clone(), Rc::clone(&viewers), KEPT_FOR));
-        Console { node: Rc::clone(node), peers: Peers::start(node), timeline, viewers }
+        Console { node: Rc::clone(node), records: recorder::start(node, &peers), peers, viewers }
     }
 
     /// Returns the response to a request of a user, or `None` if the console has no such path.
@@ -80,7 +80,7 @@ impl Console {
             }
             path => return file(path),
         };
-        Some(respond(self.viewer(client).json(subject, client, &self.timeline).await))
+        Some(respond(self.viewer(client).json(subject, client, &self.records).await))
     }
 
     async fn search(&self, request: &Request, client: &Client) -> Response {

@@ -12,7 +12,7 @@ use state::error::Way;
 use std::net::SocketAddr;
 use std::rc::Rc;
 
-/// The name that ACL LOG and SLOWLOG show for clients of the admin port.
+/// The name that ACL LOG shows for clients of the admin port.
 const CLIENT_NAME: &[u8] = b"admin-port";
 
 /// The other end of a connection.

@@ -4,6 +4,7 @@
 //! 2. Connections use TLS if `tls-cluster` is set. They log in with the password of the request, and are kept for that login.
 //!    A kept one logs in again for each question, so a user that the other node has revoked gets no more answers.
 //! 3. Time, the size of replies and the number of connections have bounds. A refused password is not tried again at once.
+//! 4. A connection names its library, if the user may do that. Then the other node keeps the questions out of its slow log.
 
 use super::rights::Identity;
 use super::{Used, drop_unused};
@@ -16,6 +17,7 @@ use console::{Answer, Call};
 use peer_client::Patience;
 use resp::{Login, Response};
 use runtime::clock;
+use state::clients::watching::LIBRARY;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
@@ -98,7 +100,8 @@ impl Peers {
         let is_allowed = |command: &&Call| client.may(&words(command));
         let allowed: Vec<Call> = commands.iter().filter(is_allowed).cloned().collect();
         let mut replies =
-            if allowed.is_empty() { Vec::new() } else { self.send(target, &allowed).await? }.into_iter();
+            if allowed.is_empty() { Vec::new() } else { self.send(client, target, &allowed).await? }
+                .into_iter();
         let reply = |command: &Call| {
             let reply = if allowed.contains(command) { replies.next() } else { None };
             reply.unwrap_or_else(|| {
@@ -109,7 +112,7 @@ impl Peers {
         Ok(commands.iter().map(reply).collect())
     }
 
-    async fn send(&self, target: Target, commands: &[Call]) -> Answer {
+    async fn send(&self, client: &Client, target: Target, commands: &[Call]) -> Answer {
         let _turn = self.turns.take().await;
         // The node may have closed a kept connection. Then a new one is tried.
         if let Some(mut stream) = self.take(&target)?
@@ -126,6 +129,10 @@ impl Peers {
         }
         let mut stream = self.node.connect(&target.ip, target.port, CONNECT_WITHIN).await.map_err(failure)?;
         self.log_in(&target, &mut stream).await.map_err(failure)??;
+        let greeting = console::call(&["CLIENT", "SETINFO", "LIB-NAME", LIBRARY]);
+        if client.may(&words(&greeting)) {
+            self.run(&mut stream, &[greeting]).await.map_err(failure)?;
+        }
         let replies = self.run(&mut stream, commands).await.map_err(failure)?;
         self.keep(target, Ok(stream));
         Ok(replies)

@@ -66,6 +66,10 @@ impl console::keys::Rights for KeyRights<'_> {
     fn may_read_all(&self) -> bool {
         self.0.reads_all_keys_in(&Reading(None)) && self.0.has_all_channels()
     }
+
+    fn may_read_none(&self) -> bool {
+        self.0.reads_no_key()
+    }
 }
 
 /// The reading of a key in a database. `None` stands for all databases.

@@ -4,6 +4,7 @@
 //! for only when a page wants them, and last longer. In a large cluster all figures last longer.
 
 use super::peers::{Peers, ask_here};
+use super::recorder::Records;
 use super::rights::{Identity, KeyRights};
 use crate::admin_port::turns::Turns;
 use crate::admin_port::{Client, Node};
@@ -12,12 +13,12 @@ use console::browser::value::Lookup;
 use console::browser::{Owners, Search};
 use console::clients::{self, Clients};
 use console::directives::{self, Directives};
-use console::history::History;
+use console::history::{Archive, History};
 use console::keys::{self, Keys};
 use console::rates::RateMeter;
 use console::service::Service;
 use console::slots::{self, SlotMeter};
-use console::timeline::{Event, Timeline};
+use console::timeline::Event;
 use console::{Answer, Call, Command, call, nodes};
 use futures_lite::future::zip;
 use runtime::clock;
@@ -100,7 +101,8 @@ impl Viewer {
     }
 
     /// Returns the JSON of a subject. Fails with a sentence if the user may not see the nodes, or if there is no answer.
-    pub async fn json(&self, subject: Subject, client: &Client, timeline: &RefCell<Timeline>) -> Json {
+    pub async fn json(&self, subject: Subject, client: &Client, records: &Records) -> Json {
+        let Records { timeline, archive } = records;
         let _turn = self.turns.take().await;
         let nodes = self.nodes(client).await?;
         match &subject {
@@ -118,7 +120,7 @@ impl Viewer {
                 }))
             }
             Subject::Timeline => Ok(to_json(&timeline.borrow().events().collect::<Vec<_>>())),
-            Subject::History(only) => Ok(self.history(client, &nodes, only.as_deref()).await),
+            Subject::History(only) => Ok(self.history(client, &nodes, only.as_deref(), archive).await),
             Subject::Slots => self.kept(&subject, self.slots(client, &nodes)).await,
             Subject::Keys => self.kept(&subject, self.keys(client, &nodes)).await,
             Subject::Clients(id) => {
@@ -201,12 +203,21 @@ impl Viewer {
         known.directives_until_ms = now_ms + DIRECTIVES_LAST.max(10 * nodes.len() as u64 * FOR_EACH_NODE);
     }
 
-    async fn history(&self, client: &Client, nodes: &[nodes::Node], only: Option<&str>) -> Vec<u8> {
+    async fn history(
+        &self,
+        client: &Client,
+        nodes: &[nodes::Node],
+        only: Option<&str>,
+        archive: &RefCell<Archive>,
+    ) -> Vec<u8> {
         if !self.is_fresh(&Subject::History(None)) {
             let now_ms = clock::unix_ms();
             let answers =
                 self.ask(client, nodes, |node| self.known.borrow().history.questions(now_ms, node)).await;
             let mut known = self.known.borrow_mut();
+            if client.may(&[b"STATSHISTORY"]) {
+                known.history.complete(&archive.borrow());
+            }
             known.history.handle_answers(now_ms, nodes, &answers);
             known.note(Subject::History(None), HISTORY_LASTS, Ok(Vec::new()));
         }
