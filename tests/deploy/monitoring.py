@@ -25,9 +25,11 @@ MANUAL = "".join((SOURCE / "docs" / page).read_text() for page in ["manual/monit
 PROMETHEUS = "127.0.0.1:9090"
 # Three primaries, a replica of the first, and a witness. The admin port of each node is 1000 higher.
 PORTS = [7000, 7001, 7002, 7003, 7004]
+# A cluster of one node with the features that the others lack. The alert rules do not select its job.
+FEATURES_PORT = 7005
 PASSWORD = "secret"
 # The values that Grafana gives its variables.
-VARIABLES = {"$job": "ringslot", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
+VARIABLES = {"$job": "ringslot|features", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
 # No node of this test has these at its end: they need TLS, sync commit, an adaptive policy, long stops of all cores,
 # or a load or a failure at that moment.
 ABSENT = {
@@ -199,15 +201,61 @@ def start_cluster(program: Path) -> list[subprocess.Popen[bytes]]:
     return processes
 
 
+def start_features(program: Path) -> None:
+    """Starts a node with sync commit, compression and an adaptive policy."""
+    (WORK / "features").mkdir()
+    lines = [f"port {FEATURES_PORT}", f"admin-port {FEATURES_PORT + 1000}", "cores 1", f"requirepass {PASSWORD}"]
+    lines += ["cluster-enabled yes", "appendonly yes", "sync-commit yes", "value-compression yes", "maxmemory 100mb"]
+    (WORK / "features.conf").write_text("\n".join([*lines, "maxmemory-policy allkeys-adaptive"]))
+    start("features", program, WORK / "features.conf", cwd=WORK / "features")
+    node = connect(FEATURES_PORT)
+    until("the node runs", lambda: obstacle(lambda: not node.ping()))
+    node.execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    until("the node serves", lambda: obstacle(lambda: not node.set("key", "value")))
+
+
+def wait_and_miss() -> list[str]:
+    """Lets a client wait and miss. Returns the queries of the dashboard that have no data."""
+    node = connect(FEATURES_PORT)
+    node.client_pause(20, all=False)
+    node.set("key", "value")
+    node.mget([f"{{key}}{number}" for number in range(1000)])
+    return without_data()
+
+
+def check_the_user_monitor() -> None:
+    """redis_exporter and redis-py read the slow log as the user of `init`, whose entries name a user and have no value."""
+    node, page = connect(FEATURES_PORT), (SOURCE / "docs/manual/production.md").read_text()
+    (rules,) = re.findall(r"^user monitor on #SECRET (.*)", page, re.MULTILINE)
+    assert rules in (SOURCE / "deploy/helm/ringslot/templates/_secrets.tpl").read_text(), "the chart has the same user"
+    node.execute_command("ACL", "SETUSER", "monitor", "on", ">pw", *rules.split())
+    node.execute_command("ACL", "SETUSER", "shop", "on", ">pw", "~*", "+@all")
+    shop, monitor = (redis.Redis(port=FEATURES_PORT, username=user, password="pw") for user in ["shop", "monitor"])
+    node.config_set("slowlog-log-slower-than", 0)
+    shop.set("key", "private")
+    node.config_set("slowlog-log-slower-than", -1)
+    for reader, command in [(shop, b"SET key private"), (monitor, b"SET ... (2 more arguments)")]:
+        assert (command, b"(user shop)") in [(one["command"], one["client_name"]) for one in reader.slowlog_get()]
+    options = [f"-redis.addr=127.0.0.1:{FEATURES_PORT}", "-redis.user=monitor", "-redis.password=pw"]
+    start("exporter", "prometheus-redis-exporter", *options, "-web.listen-address=127.0.0.1:9121")
+    until("redis_exporter has the slow log", lambda: obstacle(lambda: "\nredis_slowlog_last_id" not in scrape(9121)))
+    assert "level=error" not in (WORK / "exporter.log").read_text()
+
+
 def start_prometheus() -> None:
     job = {
         "job_name": "ringslot",
         "basic_auth": {"username": "prometheus", "password": "PASSWORD"},
         "static_configs": [{"targets": [f"127.0.0.1:{port + 1000}" for port in PORTS]}],
     }
+    features = {
+        "job_name": "features",
+        "basic_auth": {"username": "default", "password": PASSWORD},
+        "static_configs": [{"targets": [f"127.0.0.1:{FEATURES_PORT + 1000}"]}],
+    }
     times = {"scrape_interval": "1s", "evaluation_interval": "1s"}
     file = WORK / "prometheus.yml"
-    file.write_text(json.dumps({"global": times, "rule_files": [str(RULES)], "scrape_configs": [job]}))
+    file.write_text(json.dumps({"global": times, "rule_files": [str(RULES)], "scrape_configs": [job, features]}))
     run("promtool", "check", "config", file)
     options = [f"--config.file={file}", f"--storage.tsdb.path={WORK}/tsdb", f"--web.listen-address={PROMETHEUS}"]
     start("prometheus", "prometheus", *options)
@@ -248,17 +296,19 @@ def alerts() -> set[tuple[str, int]]:
 def test(program: Path) -> None:
     start_prometheus()
     processes = start_cluster(program)
+    start_features(program)
     first, replica, blocked = connect(PORTS[0]), connect(PORTS[3]), connect(PORTS[0]).connection_pool.get_connection()
     give_figures(first)
     blocked.send_command("BLPOP", "{b}empty", 0)
-    until("all nodes are scraped", lambda: obstacle(lambda: len(query("redis_up == 1")) < len(PORTS)))
+    until("all nodes are scraped", lambda: obstacle(lambda: len(query("redis_up == 1")) <= len(PORTS)))
 
     # Memory and the seconds since a message go up and down, so a scrape can lie outside of both looks.
     for node, port in [(first, PORTS[0]), (replica, PORTS[3])]:
         until(f"the metrics of {port} agree with INFO", partial(disagreements, node, port + 1000))
         checked = subprocess.run(["promtool", "check", "metrics"], input=scrape(port + 1000), text=True, check=False)
         assert checked.returncode == 0
-    until("each query of the dashboard has data", without_data)
+    until("each query of the dashboard has data", wait_and_miss)
+    check_the_user_monitor()
     named = set(re.findall(r"\b(?:redis|ringslot)_\w+", RULES.read_text() + MANUAL))
     served = {one["metric"]["__name__"] for one in query('{job="ringslot"}')}
     assert named - served - {"redis_exporter", "redis_mode", "ringslot_command_duration_seconds"} == ABSENT

@@ -140,7 +140,7 @@ fn every_configuration_of_the_manual_is_started() {
 #[test]
 #[ignore = "needs Prometheus: make test-all"]
 fn prometheus_scrapes_a_cluster_and_our_dashboard_and_rules_have_data() {
-    for program in ["prometheus", "promtool"] {
+    for program in ["prometheus", "promtool", "prometheus-redis-exporter"] {
         installed(program);
     }
     run_isolated("monitoring.py");

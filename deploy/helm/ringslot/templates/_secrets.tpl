@@ -11,8 +11,8 @@
 {{- $password := .Values.auth.password | default (get $old "password" | b64dec) | default (randAlphaNum 48) }}
 {{- $lines := list
   (printf "cluster-secret %s" $clusterSecret)
-  (printf "user ringslot-node on #%s +psync +replconf +ping +cluster|failover +cluster|nodes +cluster|syncslots +cluster|migrateslots ~*%s" (sha256sum $nodePassword) (ternary " +relay" "" (default false .Values.oneAddress)))
-  (printf "user ringslot-monitor on #%s +info +cluster|info +slowlog|len +latency|histogram" (sha256sum $monitorPassword))
+  (printf "user ringslot-node on #%s +psync +replconf +ping +cluster|failover +cluster|nodes +cluster|syncslots +cluster|migrateslots +statshistory +client|setinfo ~*%s" (sha256sum $nodePassword) (ternary " +relay" "" (default false .Values.oneAddress)))
+  (printf "user ringslot-monitor on #%s +ping +info +cluster|info +cluster|nodes +cluster|shards +cluster|slot-stats +client|list +client|setinfo +slowlog|len +latency|histogram +statshistory +slowlog|get +hotkeys|get +bigkeys|get +client|setname +command|info +commandlog|len +latency|latest" (sha256sum $monitorPassword))
   "masteruser ringslot-node"
   (printf "masterauth %s" $nodePassword) }}
 {{- if .Values.auth.enabled }}

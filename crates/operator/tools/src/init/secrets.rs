@@ -36,13 +36,16 @@ impl User {
             User::Admin => "~* &* +@all",
             // Libraries need much of @dangerous: INFO, KEYS, SORT, FLUSHDB to clear a cache, and CLIENT LIST to find workers.
             User::App => "~* &* +@all -@admin -flushall -swapdb -migrate -trimslots +client|list +role",
+            // Without any key, SLOWLOG GET shows no arguments. The last four are for redis_exporter.
             User::Monitor => {
                 "+ping +info +cluster|info +cluster|nodes +cluster|shards +cluster|slot-stats +client|list +client|setinfo \
-                 +slowlog|len +latency|histogram +statshistory"
+                 +slowlog|len +latency|histogram +statshistory \
+                 +slowlog|get +hotkeys|get +bigkeys|get +client|setname +command|info +commandlog|len +latency|latest"
             }
             User::Backup => "+ping +info +psync +replconf +cluster|nodes +client|setinfo",
             User::Node => {
-                "~* +ping +psync +replconf +cluster|failover +cluster|nodes +cluster|syncslots +cluster|migrateslots"
+                "~* +ping +psync +replconf +cluster|failover +cluster|nodes +cluster|syncslots +cluster|migrateslots \
+                 +statshistory +client|setinfo"
             }
         }
     }
