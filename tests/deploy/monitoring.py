@@ -30,11 +30,10 @@ FEATURES_PORT = 7005
 PASSWORD = "secret"
 # The values that Grafana gives its variables.
 VARIABLES = {"$job": "ringslot|features", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
-# No node of this test has these at its end: they need TLS, sync commit, an adaptive policy, long stops of all cores,
+# No node of this test has these at its end: they need TLS, sync commit, an adaptive policy,
 # or a load or a failure at that moment.
 ABSENT = {
     "ringslot_stalled_job_seconds",
-    *(f"ringslot_stop_cause_{name}_total" for name in ["stops", "seconds"]),
     "ringslot_write_obstacle",
     "ringslot_tls_certificate_remaining_seconds",
     "ringslot_loading_progress_ratio",
@@ -45,6 +44,8 @@ ABSENT = {
     # node_exporter serves this one.
     "ringslot_backup_last_success_timestamp_seconds",
 }
+# These need long stops of all cores, which a busy machine causes.
+BY_CHANCE = {f"ringslot_stop_cause_{name}_total" for name in ["stops", "seconds"]}
 
 # The metrics without labels, after `redis_`, with their fields in INFO or CLUSTER INFO.
 PLAIN = {
@@ -311,7 +312,8 @@ def test(program: Path) -> None:
     check_the_user_monitor()
     named = set(re.findall(r"\b(?:redis|ringslot)_\w+", RULES.read_text() + MANUAL))
     served = {one["metric"]["__name__"] for one in query('{job="ringslot"}')}
-    assert named - served - {"redis_exporter", "redis_mode", "ringslot_command_duration_seconds"} == ABSENT
+    absent = named - served - {"redis_exporter", "redis_mode", "ringslot_command_duration_seconds"} - BY_CHANCE
+    assert absent == ABSENT, absent ^ ABSENT
     own = {re.sub("_(bucket|sum|count)$", "", name) for name in served if name.startswith("ringslot_")}
     assert not [name for name in own if f"`{name}`" not in MANUAL], "the manual has all our metrics"
 
