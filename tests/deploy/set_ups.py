@@ -49,7 +49,11 @@ def a_witness_and_a_balancer_on_a_host(hosts: list[Host]) -> None:
         assert redis.Redis.from_url(url, ssl_ca_certs=ca).incr("count") == count
     for refused in ["flushall", "config get masterauth", "acl setuser app +@all"]:
         assert "NOPERM" in failure_of("redis-cli", "-e", "-u", url, "--cacert", ca, *refused.split())
-    assert "errorstat_NOAUTH" not in redis.Redis.from_url(url, ssl_ca_certs=ca).info("errorstats"), "by health checks"
+    client = redis.Redis.from_url(url, ssl_ca_certs=ca)
+    before = client.info("all")
+    checks = before["cmdstat_quit"]["calls"]
+    until("HAProxy has checked again", lambda: client.info("all")["cmdstat_quit"]["calls"] < checks + 3)
+    assert client.info("all").get("errorstat_NOAUTH") == before.get("errorstat_NOAUTH"), "health checks are no errors"
     assert "NOAUTH" in failure_of("redis-cli", "-e", "-u", "rediss://10.0.0.2", "--cacert", ca, "get", "count")
 
     strict = ssl.create_default_context(cafile=ca)
