@@ -3,6 +3,7 @@
 //! Some states are normal for a moment, such as a busy core or an open slot. The [`Adviser`] tells of these only when it has
 //! seen them at each look for the problem's time of patience.
 
+mod forming;
 mod outage;
 mod problems;
 mod refusals;
@@ -124,6 +125,7 @@ fn look(is_cluster: bool, nodes: &[Node]) -> Seen {
     let mut seen = Seen::new();
     if is_cluster {
         outage::look(nodes, &mut seen);
+        forming::look(nodes, &mut seen);
     }
     match Standby::of(nodes).map(|standby| standby.lag_seconds) {
         Some(None) => drop(seen.insert((problems::STANDBY_UNKNOWN, "the standby".into()), None)),
