@@ -82,6 +82,8 @@ impl Fleet {
             .with("random-active-cores", "yes")
             .with("value-compression", if setting == Setting::Sync { "no" } else { "yes" })
             .with("appendonly", "yes")
+            .with("aof-timestamp-enabled", "yes")
+            .with("aof-keep-hours", if matches!(setting, Setting::Sync | Setting::Small) { "1" } else { "0" })
             .with("auto-aof-rewrite-min-size", &AOF_BYTES.to_string())
             .with("save", "3600 1")
             .with("maxmemory", &maxmemory.to_string())

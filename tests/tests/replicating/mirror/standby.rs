@@ -286,7 +286,7 @@ fn a_standby_with_one_address_outlasts_a_restart_of_all_its_nodes() {
     for ends_mirror in [false, true] {
         await_checkpoint(&mut mirror, &standby.primaries());
         mirror = writer.during(|| {
-            let running = Some(mirror).filter(|_| !ends_mirror);
+            let running = (!ends_mirror).then_some(mirror);
             let stopped = Vec::from_iter(standby.servers.drain(..).map(Server::crash));
             let mirror = running.unwrap_or_else(|| service(&from, &to, &[]));
             standby.servers.extend(stopped.into_iter().map(Stopped::start_again));

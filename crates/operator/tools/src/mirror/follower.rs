@@ -281,7 +281,7 @@ impl<'a> Follower<'a> {
         let unsettled = tracker.unsettled();
         let checkpoint = Checkpoint {
             synced_at_ms: standby.synced_at_ms,
-            slots_left: slots_left,
+            slots_left,
             has_last_definitions: standby.has_last_definitions(),
             has_field_expiry: expiries.has_fields(),
             positions: self.shards.iter().filter_map(|shard| shard.position(&unsettled)).collect(),
