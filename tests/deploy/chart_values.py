@@ -214,11 +214,12 @@ def check_rendering_without_an_api_server() -> None:
 
 def check_newer_directives_stay_out_of_the_file() -> None:
     """An older image has to start with the ConfigMap and the arguments."""
-    lacking = ["lastCopyGracePeriodSeconds=null", "zoneLookup=null", "maxmemoryPercent=null"]
+    lacking = ["lastCopyGracePeriodSeconds=null", "zoneLookup=null", "maxmemoryPercent=null", "persistence.keepHours=null"]
     usual = ["cluster-stale-failover no", "shutdown-keeps-last-copy yes"]
     times = ["aof-timestamp-enabled yes", "aof-keep-hours 24"]
     for values, lines, grace_s in [
-        (lacking, usual + times, 86520),
+        (lacking, usual, 86520),
+        (["persistence.keepHours=0"], usual, 86520),
         (["lastCopyGracePeriodSeconds=0"], usual[:1] + times, 120),
         (["persistence.enabled=false"], [*usual, "cluster-replace-lost-shards yes"], 86520),
         (["maxmemoryPercent=75", "resources.limits.memory=1Gi"], [*usual, *times, "maxmemory 75%"], 86520),

@@ -108,6 +108,8 @@ persistence:
   # An upgrade that changes the size or the class is refused, with the steps that it needs.
   size: 8Gi
   storageClass: ""
+  # For so many hours the pods keep their AOFs, so that `ringslot restore --at` can undo a mistake. An image of 0.9 needs 0.
+  keepHours: 24
 
 # A pod needs this time for its handover, its last snapshot, and three seconds of redirecting its clients.
 terminationGracePeriodSeconds: 120

@@ -86,11 +86,11 @@ cluster-stale-failover no
 {{- if include "ringslot.lastCopySeconds" . | int }}
 shutdown-keeps-last-copy yes
 {{- end }}
-{{- if .Values.persistence.enabled }}
-aof-timestamp-enabled yes
-aof-keep-hours 24
-{{- else }}
+{{- if not .Values.persistence.enabled }}
 cluster-replace-lost-shards yes
+{{- else if .Values.persistence.keepHours }}
+aof-timestamp-enabled yes
+aof-keep-hours {{ int .Values.persistence.keepHours }}
 {{- end }}
 {{- with .Values.maxmemoryPercent }}
 {{- if not (($.Values.resources).limits).memory }}
