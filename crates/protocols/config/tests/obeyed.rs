@@ -17,12 +17,14 @@ const NO_EFFECT: [&str; 6] = [
 ];
 
 /// Directives whose whole effect is in INFO, as in Redis. Tests of INFO check them with other values than the default.
-const FOR_INFO: [Id; 3] = [
+const FOR_INFO: [Id; 4] = [
     // Sentinel reads these two from INFO.
     Id::ReplicaPriority,
     Id::ReplicaAnnounced,
     // This one chooses the figures of the section `latencystats`.
     Id::LatencyTrackingInfoPercentiles,
+    // The lag of a standby is computed from this one.
+    Id::StandbySyncedAt,
 ];
 
 #[test]
