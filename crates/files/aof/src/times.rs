@@ -25,7 +25,7 @@ const PART: usize = 900;
 /// The most parts of a standing: three sets, each with every other slot.
 const MOST_PARTS: usize = 256;
 /// A clock that is set back by more seconds than this was wrong before, and its times were never real.
-const LONGEST_REPEAT: u64 = 86_400;
+pub const LONGEST_REPEAT: u64 = 86_400;
 
 /// What the data of a node is worth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -236,6 +236,11 @@ pub struct Stamper {
 }
 
 impl Stamper {
+    /// Returns the stamper of a process whose files were last written in this second.
+    pub fn after(highest: u64) -> Stamper {
+        Stamper { highest, ..Stamper::default() }
+    }
+
     /// Returns whether [`Stamper::stamp`] would append anything behind frames.
     #[inline]
     pub fn is_due(&self, present: Option<Present>) -> bool {

@@ -90,6 +90,7 @@ fn seconds_that_the_clock_shows_again_are_marked() {
     for (second, is_repeated) in [(99, true), (100, true), (101, false), (999_999, false), (102, false)] {
         assert_eq!(stamped(&mut stamper, at(second, 1), Behind::Frames), [time(second, is_repeated)]);
     }
+    assert!(stamped(&mut Stamper::after(100), at(99, 1), Behind::Id).contains(&time(99, true)));
 }
 
 #[test]

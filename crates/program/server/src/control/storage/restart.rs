@@ -133,7 +133,8 @@ impl Storage {
     }
 
     async fn load_stored(self: &Rc<Self>, stored: Stored) -> Result<Facts, String> {
-        let Stored { manifest, offset, .. } = stored;
+        let Stored { manifest, offset, written_ms, .. } = stored;
+        self.times.handle_stored(written_ms.filter(|_| manifest.is_some()).unwrap_or(0));
         let (facts, loaded) = match manifest {
             Some(manifest) => {
                 let mut loaded = self.loading.load_aof(manifest, KeysHere::None).await?;

@@ -209,8 +209,8 @@ impl AofFiles {
             open: None,
             torn: None,
             frame: Vec::new(),
+            stamper: times.stamper(),
             times,
-            stamper: Stamper::default(),
             watermark: None,
         }
     }

@@ -8,7 +8,7 @@
 //! No message lies between them, so the writer knows of a change before any command that follows from it.
 
 use crate::control::storage::Storage;
-use aof::times::{Present, Role, Standing};
+use aof::times::{Present, Role, Stamper, Standing};
 use cluster::ClusterState;
 use config::Id;
 use runtime::clock::unix_ms;
@@ -32,11 +32,23 @@ pub struct AofTimes {
     stamped_second: AtomicU64,
     stamped_version: AtomicU64,
     first_second: AtomicU64,
+    /// When an earlier process has last written the files. A host may start with a clock that is behind.
+    stored_second: AtomicU64,
 }
 
 impl AofTimes {
     pub fn new(bus: &Arc<BusFacts>) -> AofTimes {
         AofTimes { bus: Arc::clone(bus), ..AofTimes::default() }
+    }
+
+    /// Notes when the AOF was last written that the node loads.
+    pub fn handle_stored(&self, written_ms: u64) {
+        self.stored_second.store(written_ms / 1000, SeqCst);
+    }
+
+    /// Returns the stamper for files that are about to be opened.
+    pub fn stamper(&self) -> Stamper {
+        Stamper::after(self.stored_second.load(SeqCst).max(self.stamped_second.load(SeqCst)))
     }
 
     pub fn keeps(&self) -> bool {
