@@ -1,6 +1,9 @@
 //! Reads and prints the time of a moment. A moment is a second of unix time.
 
-use chrono::{DateTime, FixedOffset, Local, MappedLocalTime, NaiveDate, NaiveTime, TimeZone, Utc};
+use chrono::{DateTime, FixedOffset, Local, MappedLocalTime, NaiveDate, NaiveTime, TimeDelta, TimeZone, Utc};
+
+/// A time without a date that comes within this span was probably read from a clock in another zone, and does not mean yesterday.
+const TOO_SOON: TimeDelta = TimeDelta::hours(12);
 
 const FORMS: &str = "write it like 14:02, 14:02:30, '2027-01-09 14:02', 14:02Z, 14:02+01:00 or @1799503320";
 
@@ -35,7 +38,7 @@ fn parse_in(text: &str, local: &impl TimeZone, now: DateTime<Utc>) -> Result<u64
     u64::try_from(second?).map_err(|_| FORMS.into())
 }
 
-/// Returns the unix time. Without a date it is the last time that a clock has shown this.
+/// Returns the unix time. Without a date it is the last time that a clock has shown this, unless the next one is [`TOO_SOON`].
 fn resolve<Z: TimeZone>(
     date: Option<NaiveDate>,
     time: NaiveTime,
@@ -43,6 +46,10 @@ fn resolve<Z: TimeZone>(
     now: DateTime<Utc>,
 ) -> Result<i64, String> {
     let now = now.with_timezone(zone).naive_local();
+    if date.is_none() && time > now.time() && time - now.time() < TOO_SOON {
+        let now = now.format("%T");
+        return Err(format!("it is only {now} now. Add your zone, as in 14:02+01:00, or yesterday's date"));
+    }
     let last = if time <= now.time() { Some(now.date()) } else { now.date().pred_opt() };
     let local = date.or(last).ok_or(FORMS)?.and_time(time);
     match zone.from_local_datetime(&local) {
@@ -64,7 +71,7 @@ mod tests {
         for (text, utc) in [
             ("14:02", "2027-01-09T13:02:00Z"),
             ("14:02:30", "2027-01-09T13:02:30Z"),
-            ("14:06", "2027-01-08T13:06:00Z"),
+            ("23:58+11:00", "2027-01-09T12:58:00Z"),
             ("13:02Z", "2027-01-09T13:02:00Z"),
             ("08:02-05:00", "2027-01-09T13:02:00Z"),
             ("2027-01-01 00:30", "2026-12-31T23:30:00Z"),
@@ -75,6 +82,7 @@ mod tests {
             let expected = utc.parse::<DateTime<Utc>>().unwrap().timestamp() as u64;
             assert_eq!(parse_in(text, &berlin, now), Ok(expected), "{text}");
         }
+        assert!(parse_in("14:06", &berlin, now).is_err_and(|why| why.contains("it is only 14:05:00")));
         for text in [
             "",
             "14",
