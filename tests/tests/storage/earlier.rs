@@ -292,9 +292,52 @@ fn a_slot_that_moves_key_by_key_comes_from_both_nodes_and_a_flush_from_its_shard
     for (from, options) in
         [(&both[..1], &["--before-flush", "--partial"]), (&both[..], &["--before-flush", "--merge"])]
     {
-        restored(from, &target, options);
+        let told = restored(from, &target, options);
+        assert_eq!(told.contains("had no such flush"), from.len() == 2, "{told}");
         assert_eq!(keys(&target, 0), ["{b}stays"]);
     }
+}
+
+#[test]
+fn the_files_of_another_instance_are_left_out() {
+    let [first, second] = [0, 1].map(|_| Cluster::join([timed()]));
+    let (server, other, stranger) = (&first.servers[0], &second.servers[0], ours(&[]));
+    send(server, &["SET ours 1"]);
+    send(other, &["SET theirs 1"]);
+    let moment = next_moment(&[server, other]);
+    send(server, &["FLUSHALL"]);
+    send(other, &["FLUSHDB"]);
+    let both = [server.dir(), other.dir()];
+    for options in [&["--at", &moment][..], &["--before-flush"]] {
+        assert_refused(&both, &stranger, options, "are of different clusters");
+    }
+    assert!(restored(&both, server, &["--before-flush"]).contains("is of another cluster"));
+    restored(&both, other, &["--at", &moment]);
+    assert_eq!([keys(server, 0), keys(other, 0)], [["ours"], ["theirs"]]);
+}
+
+#[test]
+fn the_last_flush_of_the_chosen_database_is_undone_also_without_times() {
+    let server = timed().start();
+    send(&server, &["SELECT 5", "SET cart 1", "FLUSHDB", "SELECT 1", "SET page 1", "FLUSHDB"]);
+    restored(&[server.dir()], &server, &["--before-flush", "--db", "5"]);
+    assert_eq!((keys(&server, 5), keys(&server, 1)), (vec!["cart".into()], vec![]));
+
+    send(&server, &["CONFIG SET aof-timestamp-enabled no", "SET untimed 1", "FLUSHALL"]);
+    assert!(run_ok(&["restore", "--list-flushes", "--from", text(server.dir())]).contains("no time"));
+    assert_refused(&[server.dir(); 2], &server, &["--before-flush"], "has no time");
+    restored(&[server.dir()], &server, &["--before-flush"]);
+    assert_eq!([keys(&server, 0), keys(&server, 5)], [["untimed"], ["cart"]]);
+}
+
+#[test]
+fn the_largest_key_needs_room_for_its_copies() {
+    let (server, target) = (timed().start(), ours(&[]));
+    send(&server, &["SETRANGE large 20000000 x", "SET small 1", "FLUSHALL"]);
+    let options = ["--before-flush", "--max-memory", "75mb"];
+    assert_refused(&[server.dir()], &target, &options, "--max-memory");
+    restored(&[server.dir()], &target, &[&options[..], &["--match", "small"]].concat());
+    assert_eq!(keys(&target, 0), ["small"]);
 }
 
 #[test]

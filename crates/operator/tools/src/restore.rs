@@ -85,11 +85,20 @@ pub fn run(options: &Options, available: u64) -> Result<ExitCode, Box<dyn Error>
     }
     let login = options.access.login()?;
     let (filter, progress) = (options.filter.checked()?, Progress::with_lines());
+    let mut outcome = Outcome::default();
     let mut files = match &options.from[..] {
         from if options.moment.is_chosen() => {
             // A wrong address or password should not show only after a long replay.
-            target_nodes(&options.to, &login)?;
-            options.moment.find(from, available, &progress)?.into_iter().map(Source::of_moment).collect()
+            let nodes = target_nodes(&options.to, &login)?;
+            let target = nodes.iter().flat_map(|(primary, _)| primary.members()).map(str::to_owned).collect();
+            drop(nodes);
+            let wanted = moment::Wanted { from, target, filter: &filter, available };
+            options
+                .moment
+                .find(wanted, &mut outcome.preview, &progress)?
+                .into_iter()
+                .map(Source::of_moment)
+                .collect()
         }
         [from] => Source::find(from, &progress)?,
         _ => return Err("--from takes several paths only with --at or --before-flush.".into()),
@@ -121,7 +130,7 @@ pub fn run(options: &Options, available: u64) -> Result<ExitCode, Box<dyn Error>
     };
     let mut writers = Writers::start(target.clone(), options.connections);
     let mut definitions = Definitions::new(nodes, &target, options.merge);
-    let (mut outcome, mut with_strays) = (Outcome::default(), Vec::new());
+    let mut with_strays = Vec::new();
     let read = files.iter().try_for_each(|file| {
         outcome.add_left_out(&file.left_out, &target.filter);
         let mut has_strays = false;

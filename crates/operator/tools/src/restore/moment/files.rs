@@ -4,7 +4,9 @@
 //! that one on are left out.
 
 use aof::{Manifest, kept, times};
+use cluster::ListedNode;
 use indicatif::ProgressBar;
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -42,6 +44,7 @@ pub struct Node {
     prefix: Vec<u8>,
     kept: Vec<PathBuf>,
     in_use: Rc<Opened>,
+    members: BTreeSet<String>,
 }
 
 fn failed(path: &Path, why: impl std::fmt::Display) -> String {
@@ -125,6 +128,17 @@ fn search(directory: &Path, depth: usize, found: &mut Vec<(PathBuf, Vec<u8>)>) -
     below.try_for_each(|path| search(path, depth - 1, found))
 }
 
+/// Returns the node ids in the `nodes.conf` that belongs to the AOF in this directory.
+fn read_members(directory: &Path) -> BTreeSet<String> {
+    // The path may be `.`, or a symbolic link to another disk.
+    let directory = std::path::absolute(directory).unwrap_or_default();
+    let is_aside =
+        |path: &&Path| path.file_name().is_some_and(|name| name.to_string_lossy().contains(".aside-"));
+    let data = directory.ancestors().skip(1).find(|path| !is_aside(path));
+    let text = data.and_then(|data| fs::read_to_string(data.join("nodes.conf")).ok()).unwrap_or_default();
+    text.lines().filter_map(ListedNode::parse).map(|node| node.id.to_owned()).collect()
+}
+
 impl Node {
     /// Returns the nodes whose AOFs are at or below these paths. Fails if a path has none.
     pub fn find_all(from: &[PathBuf]) -> Result<Vec<Node>, Box<dyn Error>> {
@@ -171,11 +185,16 @@ impl Node {
             kept.push(path);
             last_base = base;
         }
-        Ok(Node { directory, prefix, kept, in_use: Rc::new(in_use) })
+        Ok(Node { members: read_members(&directory), directory, prefix, kept, in_use: Rc::new(in_use) })
     }
 
     pub fn directory(&self) -> &Path {
         &self.directory
+    }
+
+    /// Returns the ids of the nodes of its cluster, if the copy has them.
+    pub fn members(&self) -> &BTreeSet<String> {
+        &self.members
     }
 
     /// Returns how many AOFs the node has.

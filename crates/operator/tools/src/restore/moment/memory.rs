@@ -40,9 +40,19 @@ impl Budget {
         Budget { most }
     }
 
+    /// Returns a budget that is never used up.
+    pub fn unlimited() -> Budget {
+        Budget { most: u64::MAX }
+    }
+
     /// Fails if the budget is used up.
     pub fn check(self) -> Result<(), String> {
-        match used()? <= self.most {
+        self.check_room(0)
+    }
+
+    /// Fails unless so many bytes of the budget are left.
+    pub fn check_room(self, bytes: u64) -> Result<(), String> {
+        match used()?.saturating_add(bytes) <= self.most {
             true => Ok(()),
             false => Err(format!(
                 "The keys of one shard need more than {} of memory. Copy the files to another machine and restore from there, or allow \

@@ -7,7 +7,6 @@
 use super::files::Node;
 use super::timeline::{Branch, Claim, Flush, Place, Proof, Timeline};
 use super::when;
-use aof::times::Role;
 use slot::SlotSet;
 use std::cmp::Reverse;
 
@@ -67,6 +66,12 @@ pub fn at(timelines: &[Timeline]) -> Result<Plan, Doubt> {
     }
     let claims: Vec<(usize, Claim)> =
         all_claims(timelines).flat_map(|claim| surviving(claim, timelines)).collect();
+    refuse_rivals(&claims)?;
+    Ok(assign(claims, None))
+}
+
+/// Fails if two nodes have served the same slots, and no epoch decides between them.
+fn refuse_rivals(claims: &[(usize, Claim)]) -> Result<(), Doubt> {
     let served = || claims.iter().filter(|(_, claim)| claim.proof == Proof::Served);
     for ((one, first), (other, second)) in served().flat_map(|one| served().map(move |other| (one, other))) {
         let (a, b) = (&first.standing, &second.standing);
@@ -75,33 +80,43 @@ pub fn at(timelines: &[Timeline]) -> Result<Plan, Doubt> {
             return Err(Doubt::TwoPrimaries(*one, *other));
         }
     }
-    Ok(assign(claims, None))
+    Ok(())
 }
 
 /// Returns the plan for the places just before a flush. Each node takes its nearest flush of the same kind. The slots of a shard without one
 /// are neither restored nor missing.
-pub fn before_flush(timelines: &[Timeline], meant: &Flush) -> Plan {
+pub fn before_flush(timelines: &[Timeline], meant: &Flush) -> Result<Plan, Doubt> {
+    refuse_rivals(&all_claims(timelines).collect::<Vec<_>>())?;
     let claim = |(node, timeline): (usize, &Timeline)| {
-        let alike = timeline.flushes.iter().filter(|flush| flush.db == meant.db);
+        let alike = timeline.flushes.iter().filter(|flush| flush.db == meant.db && flush.is_timed());
         let flush = alike.min_by_key(|flush| flush.second.abs_diff(meant.second))?;
-        let proof = if matches!(flush.standing.role, Role::Primary | Role::Unsure) {
-            Proof::Served
-        } else {
-            Proof::Followed
-        };
+        let proof = if flush.is_of_replica() { Proof::Followed } else { Proof::Served };
         Some((
             node,
             Claim {
                 proof,
                 place: flush.place,
-                standing: (*flush.standing).clone(),
+                standing: flush.standing.as_deref()?.clone(),
                 history: Default::default(),
             },
         ))
     };
     let mut plan = assign(timelines.iter().enumerate().filter_map(claim).collect(), Some(meant.db));
     all_claims(timelines).for_each(|(_, claim)| plan.missing.difference_with(&claim.standing.slots));
-    plan
+    Ok(plan)
+}
+
+/// Returns the choice of all keys that the only node had before a flush without a time.
+pub fn before_untimed(flush: &Flush) -> Choice {
+    Choice {
+        node: 0,
+        place: flush.place,
+        proof: Proof::Served,
+        is_cluster: false,
+        slots: SlotSet::full(),
+        importing: SlotSet::new(),
+        flush: Some(flush.db),
+    }
 }
 
 fn all_claims(timelines: &[Timeline]) -> impl Iterator<Item = (usize, Claim)> {
@@ -242,7 +257,7 @@ mod tests {
             "c@0 9 primary:1:200-299 10 flush5",
         ]
         .map(told);
-        let plan = before_flush(&timelines, &timelines[0].flushes[2]);
+        let plan = before_flush(&timelines, &timelines[0].flushes[2]).unwrap();
         assert_eq!(shown(plan), "0@6 0-99, 1@5 100-199, missing 300-16383");
     }
 }

@@ -27,6 +27,10 @@ use state::clients::Session;
 use state::searches::Catalog;
 use std::error::Error;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The time between two looks at the memory. A short command such as COPY can take much of it, so the bytes of the file are no measure.
+const BETWEEN_LOOKS: Duration = Duration::from_millis(2);
 
 /// The data of a node at a place of its files.
 pub struct Keys {
@@ -34,6 +38,8 @@ pub struct Keys {
     definitions: Engine,
     session: Session,
     reply: Reply,
+    budget: Budget,
+    looked_at: Instant,
 }
 
 /// Returns a configuration with room for whatever a node has accepted.
@@ -56,7 +62,14 @@ impl Keys {
     ) -> Result<Keys, Box<dyn Error>> {
         let config = configuration(choice.is_cluster)?;
         let (keys, definitions) = (offline::engine(Arc::clone(&config)), offline::engine(config));
-        let mut keys = Keys { keys, definitions, session: offline::session(), reply: Reply::default() };
+        let mut keys = Keys {
+            keys,
+            definitions,
+            session: offline::session(),
+            reply: Reply::default(),
+            budget,
+            looked_at: Instant::now(),
+        };
         let whole =
             aof.base.iter().chain(aof.increments[..choice.place.increment].iter().map(|(_, file)| file));
         let files: Vec<(&Stored, u64)> = whole
@@ -65,7 +78,7 @@ impl Keys {
             .collect();
         let bar = progress.bytes("Replaying the AOF", Some(files.iter().map(|(_, end)| end).sum()));
         let result = files.iter().try_for_each(|&(file, end)| {
-            let result = keys.load(file, end, budget, &bar);
+            let result = keys.load(file, end, &bar);
             budget.check()?;
             result.map_err(|why| format!("{}: {why}", file.path.display()))
         });
@@ -75,13 +88,7 @@ impl Keys {
     }
 
     /// Loads what a file has before `end`.
-    fn load(
-        &mut self,
-        file: &Stored,
-        end: u64,
-        budget: Budget,
-        bar: &ProgressBar,
-    ) -> Result<(), Box<dyn Error>> {
+    fn load(&mut self, file: &Stored, end: u64, bar: &ProgressBar) -> Result<(), Box<dyn Error>> {
         let (mut reader, mut snapshot) = (Reader::new().with_comments(), KeyReader::new().with_imports());
         let (mut notes, mut splitter, mut units) = (NoteReader::default(), Splitter::default(), Vec::new());
         self.session.db = 0;
@@ -100,7 +107,15 @@ impl Keys {
                     Some(Piece::Commands { bytes, .. }) => {
                         bytes.clone_into(&mut units);
                         splitter.each(&units, reader.piece_offset(), |at, args| {
-                            if at < end { self.run(at, args) } else { Ok(()) }
+                            if at >= end {
+                                return Ok(());
+                            }
+                            self.run(at, args)?;
+                            if self.looked_at.elapsed() < BETWEEN_LOOKS {
+                                Ok(())
+                            } else {
+                                self.look_at_memory()
+                            }
                         })?;
                     }
                     Some(Piece::Comment(line)) => {
@@ -111,8 +126,7 @@ impl Keys {
                     Some(Piece::History { .. }) => {}
                 }
             }
-            self.keys.keyspace.background(usize::MAX);
-            budget.check()?;
+            self.look_at_memory()?;
             Ok(reader.position() < end)
         })?;
         if reader.position() >= end && end < file.length && !reader.is_damaged() {
@@ -124,6 +138,13 @@ impl Keys {
             0 if file.path.extension().is_some_and(|it| it == "rdb") => Err("the file is empty".into()),
             _ => Ok(()),
         }
+    }
+
+    /// Frees what was deleted. Fails if the budget is used up.
+    fn look_at_memory(&mut self) -> Result<(), Box<dyn Error>> {
+        while self.keys.keyspace.background(usize::MAX) {}
+        self.looked_at = Instant::now();
+        Ok(self.budget.check()?)
     }
 
     /// Takes something of a snapshot.
@@ -153,7 +174,7 @@ impl Keys {
 
     /// Runs the command that stands at this offset.
     fn run(&mut self, offset: u64, args: Args<'_>) -> Result<(), Box<dyn Error>> {
-        let Keys { keys, definitions, session, reply } = self;
+        let Keys { keys, definitions, session, reply, .. } = self;
         if let Some(db) = offline::selected(args) {
             session.db =
                 u16::try_from(db).ok().filter(|&db| db < u16::MAX).ok_or("a database is out of range")?;
@@ -200,30 +221,21 @@ impl Keys {
         })
     }
 
-    /// Returns how many keys these slots have, in all databases or in `only` one.
-    pub fn count(&self, slots: &SlotSet, only: Option<u16>) -> u64 {
+    /// Returns the memory that one of the [`Keys::names`] takes.
+    pub fn size(&self, db: u16, key: &[u8]) -> u64 {
         let keyspace = &self.keys.keyspace;
-        let databases = only.map_or_else(|| keyspace.databases_with_keys(), |db| vec![db]);
-        databases
-            .into_iter()
-            .flat_map(|db| slots.iter().map(move |slot| keyspace.slot_len(db, slot) as u64))
-            .sum()
+        keyspace.find(db, keyspace.locate(key), key).expect("the key was listed").uncompressed_memory() as u64
     }
 
-    /// Shows one of the [`Keys::names`]. `payload` is a buffer.
-    pub fn show(
-        &self,
-        db: u16,
-        key: &[u8],
-        payload: &mut Vec<u8>,
-        visit: &mut Visit<'_>,
-    ) -> Result<(), Box<dyn Error>> {
+    /// Shows one of the [`Keys::names`].
+    pub fn show(&self, db: u16, key: &[u8], visit: &mut Visit<'_>) -> Result<(), Box<dyn Error>> {
         let keyspace = &self.keys.keyspace;
         let stored = keyspace.find(db, keyspace.locate(key), key).expect("the key was listed");
-        payload.clear();
-        rdb::dump(value::to_write(stored.value()), payload);
-        let database = db.into();
-        visit(match rdb::restore(payload, &reading_limits()) {
+        let (database, mut payload) = (db.into(), Vec::new());
+        rdb::dump(value::to_write(stored.value()), &mut payload);
+        let copy = rdb::restore(&payload, &reading_limits());
+        drop(payload);
+        visit(match copy {
             Ok(value) => {
                 Found::Key(Entry { database, key, expiry: stored.expiry(), usage: Usage::Unknown, value })
             }

@@ -4,7 +4,7 @@ use super::files::{Node, Stored};
 use super::timeline::{Place, Timeline};
 use crate::offline::{self, Splitter};
 use crate::progress::Progress;
-use aof::times::{Note, NoteReader};
+use aof::times::NoteReader;
 use aof::{Found, Piece, Reader};
 use indicatif::ProgressBar;
 use std::error::Error;
@@ -29,7 +29,7 @@ pub fn scan(node: &Node, aofs: Range<usize>, mut timeline: Timeline, progress: &
             let opened = node.open(aof)?;
             for (increment, (number, file)) in opened.increments.iter().enumerate() {
                 if last_number.replace(*number).is_some_and(|last| last + 1 != *number) {
-                    timeline.handle_note(Note::Break, Place { aof, increment, at: 0 });
+                    timeline.handle_break();
                 }
                 let is_last = increment + 1 == opened.increments.len();
                 scan_file(file, Place { aof, increment, at: 0 }, is_last, &mut timeline, &bar)
@@ -38,7 +38,7 @@ pub fn scan(node: &Node, aofs: Range<usize>, mut timeline: Timeline, progress: &
             Ok(())
         };
         if let Err(problem) = read() {
-            timeline.handle_note(Note::Break, Place { aof, increment: 0, at: 0 });
+            timeline.handle_break();
             problems.push(problem.to_string());
         }
     }
@@ -95,7 +95,7 @@ fn scan_file(
     }
     match survey.damage {
         None => {}
-        Some(damage) if is_last && damage.found == Found::End => timeline.handle_note(Note::Break, start),
+        Some(damage) if is_last && damage.found == Found::End => timeline.handle_break(),
         Some(damage) => return Err(format!("at offset {} there is {}", survey.valid, damage.found).into()),
     }
     Ok(())

@@ -11,7 +11,7 @@
 //!    It has to serve for a whole second, because a node that comes back may not know yet that it was replaced.
 //! 3. The node was a replica with a link.
 
-use aof::times::{Note, Role, Standing};
+use aof::times::{LONGEST_REPEAT, Note, Role, Standing};
 use replication::ReplicationId;
 use std::ops::Range;
 use std::rc::Rc;
@@ -59,14 +59,25 @@ pub struct Branch {
 /// A FLUSHALL or FLUSHDB.
 #[derive(Clone, Debug)]
 pub struct Flush {
+    /// The last second before it, or 0.
     pub second: u64,
     /// The database of a FLUSHDB.
     pub db: Option<u16>,
     pub place: Place,
-    pub standing: Rc<Standing>,
+    /// A flush that was written without timestamps has no standing, and may be of any later second.
+    pub standing: Option<Rc<Standing>>,
 }
 
 impl Flush {
+    pub fn is_timed(&self) -> bool {
+        self.standing.is_some()
+    }
+
+    /// Returns whether the node is known to have got the flush from its primary.
+    pub fn is_of_replica(&self) -> bool {
+        self.standing.as_ref().is_some_and(|it| matches!(it.role, Role::Replica | Role::Unlinked))
+    }
+
     pub fn name(&self) -> String {
         self.db.map_or("FLUSHALL".into(), |db| format!("FLUSHDB {db}"))
     }
@@ -90,6 +101,8 @@ pub struct Timeline {
     /// Whether the last time holds for the frames that come, and whether the process has run since then.
     is_timed: bool,
     is_running: bool,
+    /// Whether the clock has shown the last time before.
+    is_set_back: bool,
     standing: Option<Rc<Standing>>,
     history: (ReplicationId, u64),
     /// The id line that waits for its time: the history before it, and its place.
@@ -123,16 +136,19 @@ impl Timeline {
                 self.note_promotion();
             }
             Note::Start => self.is_running = false,
-            Note::Break => {
-                (self.is_timed, self.standing, self.renamed, self.waiting) = (false, None, None, None)
-            }
+            Note::Break => self.handle_break(),
         }
+    }
+
+    /// Notes that the data may have changed since the last time, at unknown times.
+    pub fn handle_break(&mut self) {
+        (self.is_timed, self.standing, self.renamed, self.waiting) = (false, None, None, None);
     }
 
     /// Takes an id line.
     pub fn handle_history(&mut self, id: ReplicationId, offset: u64, place: Place) {
         if self.renamed.is_some() {
-            self.handle_note(Note::Break, place);
+            self.handle_break();
         }
         self.renamed = Some(((self.history.0, offset), place));
         self.history = (id, offset);
@@ -141,9 +157,9 @@ impl Timeline {
     /// Takes a frame, or commands without one, which have no offset.
     pub fn handle_commands(&mut self, has_any: bool, offset: Option<u64>) {
         self.history.1 = offset.unwrap_or(self.history.1);
-        if let Some((_, place)) = self.renamed {
+        if self.renamed.is_some() || offset.is_none() {
             // A server without timestamps has written this.
-            self.handle_note(Note::Break, place);
+            self.handle_break();
         }
         if has_any && !matches!(self.role(), Some(Role::Primary | Role::Unsure)) {
             self.waiting = None;
@@ -152,15 +168,10 @@ impl Timeline {
 
     /// Takes a flush that is among the last commands.
     pub fn handle_flush(&mut self, db: Option<u16>, place: Place) {
-        let second = self
-            .last
-            .filter(|second| self.is_timed && self.window.as_ref().is_some_and(|it| it.contains(second)));
-        self.flushes.extend(second.zip(self.standing.clone()).map(|(second, standing)| Flush {
-            second,
-            db,
-            place,
-            standing,
-        }));
+        let (second, standing) = (self.last.unwrap_or(0), self.standing.clone().filter(|_| self.is_timed));
+        if self.window.as_ref().is_some_and(|window| window.contains(&second)) {
+            self.flushes.push(Flush { second, db, place, standing });
+        }
     }
 
     /// Forgets what was found from this place on, because the files lack commands there.
@@ -180,9 +191,12 @@ impl Timeline {
         if let Some(last) = self.last.filter(|&last| last != second) {
             let is_steady = self.is_timed && self.is_running && last.checked_add(1) == Some(second);
             self.served = if is_steady && self.role() == Some(Role::Primary) { self.served + 1 } else { 0 };
-            self.is_repeated |= second < self.moment && self.moment <= last;
+            if second < self.moment && self.moment <= last {
+                self.handle_return(second);
+            }
             if last < self.moment && self.moment <= second {
-                self.is_repeated |= is_repeated;
+                // A clock that is put right skips seconds that it has shown before it was set back.
+                self.is_repeated |= is_repeated || self.is_set_back && !is_steady;
                 self.gap = (!is_steady).then_some((last, second));
                 self.claim(is_steady, place);
             }
@@ -190,7 +204,15 @@ impl Timeline {
         }
         self.served *= u32::from(self.is_running);
         (self.first, self.last) = (self.first.or(Some(second)), Some(second));
-        (self.is_timed, self.is_running) = (true, true);
+        (self.is_timed, self.is_running, self.is_set_back) = (true, true, is_repeated);
+    }
+
+    /// Notes that the clock was set back to before the moment. If it had jumped over it by days, it was wrong then, and has not shown it yet.
+    fn handle_return(&mut self, second: u64) {
+        match self.gap.take_if(|&mut (from, to)| from <= second && to - second > LONGEST_REPEAT) {
+            Some(_) => (self.claims, self.waiting) = (Vec::new(), None),
+            None => self.is_repeated = true,
+        }
     }
 
     /// Notes the claim of the data at this place, where the moment begins.

@@ -10,7 +10,7 @@ pub fn slots(text: &str) -> SlotSet {
 
 /// Returns the timeline of a story. The place of each word is its index.
 ///
-/// `9` is a time and `9!` a repeated one, `w7` a write up to offset 7, `a@7` an id line, `flush` and `flush5` are flushes, and `primary:3:0-9` is a
+/// `9` is a time and `9!` a repeated one, `w7` a write up to offset 7, `w` a write of another server, `a@7` an id line, `flush` and `flush5` are flushes, and `primary:3:0-9` is a
 /// standing with its epoch and slots, which may go on with the migrating and the importing slots.
 pub fn told(story: &str) -> Timeline {
     let mut timeline = Timeline::new(MOMENT, Some(0..u64::MAX));
@@ -97,16 +97,22 @@ fn a_waiting_claim_has_only_slots_that_the_node_had_before_and_after() {
 
 #[test]
 fn nothing_is_claimed_across_writes_without_times_or_a_full_sync() {
-    for gap in ["break w9", "b@5 w9", "b@5 c@5", "b@9 break"] {
+    for gap in ["break w9", "b@5 w9", "b@5 c@5", "b@9 break", "start w"] {
         assert_eq!(claims(&format!("a@0 9 primary:1:0-9 w5 {gap} 10 primary:1:0-9 11 12 13")), [], "{gap}");
     }
 }
 
 #[test]
 fn a_second_that_the_clock_has_shown_twice_is_noticed() {
-    for (story, is_repeated) in
-        [("9 10 11 8 9", true), ("9! 10! 11", true), ("9 10 11 12 10 11", false), ("9 8 9 10", false)]
-    {
+    for (story, is_repeated) in [
+        ("9 10 11 8 9", true),
+        ("9! 10! 11", true),
+        ("9! 12", true),
+        ("999999 9 10", false),
+        ("9! 10 11", false),
+        ("9 10 11 12 10 11", false),
+        ("9 8 9 10", false),
+    ] {
         assert_eq!(told(&format!("a@0 7 primary:1:0-9 8 {story}")).is_repeated, is_repeated, "{story}");
     }
 }
