@@ -118,6 +118,30 @@ fn assert_refused(from: &[&Path], to: &Server, options: &[&str], reason: &str) {
 }
 
 #[test]
+fn an_instance_inside_the_data_directory_is_restored_only_if_it_is_named() {
+    let (first, team) = (timed().start(), timed().start());
+    send(&first, &["SET ours 1", "FLUSHALL"]);
+    next_moment(&[&first]);
+    send(&team, &["SET theirs 1", "FLUSHALL"]);
+    next_moment(&[&team]);
+    let several = TempDir::new("host");
+    for (target, link) in [
+        (team.dir(), first.dir().join("team")),
+        (team.dir(), several.path().join("team")),
+        (first.dir(), several.path().join("6379")),
+    ] {
+        std::os::unix::fs::symlink(target, link).expect("our own directory");
+    }
+    let inner = first.dir().join("team");
+    for (from, key) in [(first.dir(), "ours"), (several.path(), "ours"), (&inner, "theirs")] {
+        let target = Setup::subject(1).start();
+        let text = restored(&[from], &target, &["--before-flush"]);
+        assert_eq!(text.contains("another instance"), key == "ours", "{text}");
+        assert_eq!(keys(&target, 0), [key]);
+    }
+}
+
+#[test]
 fn deleted_keys_come_back_across_a_rewrite_and_a_restart_and_others_stay_as_they_are() {
     let server = timed().start();
     let later = now_ms() + 3_600_000;

@@ -172,3 +172,15 @@ fn memory_limit(text: &str) -> Result<String, &'static str> {
     };
     is_valid.then(|| text.to_owned()).ok_or("a limit is like 4gb, 500mb or 50%")
 }
+
+/// Reads the name of a second instance.
+pub(crate) fn instance_name(text: &str) -> Result<String, &'static str> {
+    let is_word = text.len() <= 32
+        && text.starts_with(|first: char| first.is_ascii_lowercase())
+        && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
+    // The data of an instance is in a folder with its name, inside the data directory of the first one.
+    match text {
+        "ringslot" | "appendonlydir" | "damaged" => Err("the first instance uses this name"),
+        _ => is_word.then(|| text.to_owned()).ok_or("a name is like cache or team-2"),
+    }
+}

@@ -38,7 +38,7 @@ const OF_HOST: [&str; 11] = [
 #[group(id = "instance")]
 pub struct Options {
     /// The name of its files and units, such as cache
-    #[arg(value_parser = name)]
+    #[arg(value_parser = init::instance_name)]
     name: String,
     /// Evict keys at the limit, keep nothing on the disk, and do not wait for the replicas
     #[arg(long)]
@@ -232,17 +232,6 @@ fn shape(
         to: ".".into(),
         hosts,
     })
-}
-
-fn name(text: &str) -> Result<String, &'static str> {
-    let is_word = text.len() <= 32
-        && text.starts_with(|first: char| first.is_ascii_lowercase())
-        && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
-    // The data of an instance is in a folder with its name, inside the data directory of the first one.
-    match text {
-        "ringslot" | "appendonlydir" | "damaged" => Err("the first instance uses this name"),
-        _ => is_word.then(|| text.to_owned()).ok_or("a name is like cache or team-2"),
-    }
 }
 
 fn size(text: &str) -> Result<u64, &'static str> {

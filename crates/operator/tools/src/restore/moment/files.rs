@@ -3,6 +3,8 @@
 //! A rewrite may end at any time, and then the AOF in use becomes a kept one. So its files are opened first, and stay open. Kept AOFs from
 //! that one on are left out.
 
+use crate::init::instance_name;
+use crate::terminal::warn;
 use aof::{Manifest, kept, times};
 use indicatif::ProgressBar;
 use std::error::Error;
@@ -121,8 +123,27 @@ fn search(directory: &Path, depth: usize, found: &mut Vec<(PathBuf, Vec<u8>)>) -
     if found.len() > before || depth == 0 {
         return Ok(());
     }
-    let mut below = paths.iter().filter(|path| path.is_dir() && !path.ends_with("lost+found"));
-    below.try_for_each(|path| search(path, depth - 1, found))
+    let is_of_first = paths.iter().any(|path| belongs_to_first_instance(path));
+    for path in paths.iter().filter(|path| path.is_dir() && !path.ends_with("lost+found")) {
+        let before = found.len();
+        search(path, depth - 1, found)?;
+        if is_of_first && may_be_instance(path) && found[before..].iter().any(|(aof, _)| aof != path) {
+            found.truncate(before);
+            warn(format!("{} is left out, because it has the data of another instance.", path.display()));
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether this is a file of a node, or the folder of one of the several nodes of a host, which is named after its port.
+fn belongs_to_first_instance(path: &Path) -> bool {
+    let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
+    matches!(name, "appendonlydir" | "nodes.conf") || matches!(name.parse::<u16>(), Ok(1024..))
+}
+
+/// Returns whether `init add-instance` allows this name. Such an instance has its data directory inside that of the first one.
+fn may_be_instance(path: &Path) -> bool {
+    path.file_name().and_then(OsStr::to_str).is_some_and(|name| instance_name(name).is_ok())
 }
 
 impl Node {
