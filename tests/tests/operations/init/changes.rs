@@ -179,6 +179,7 @@ fn shards_come_and_go_and_the_one_address_returns() {
         assert_eq!(values(), ["2", "2", ""]);
         set_up.refuses("one-address on", "remove-shard");
         set_up.change("remove-shard 10.0.0.4,10.0.0.5,10.0.0.6");
+        set_up.edit(BALANCER, |text| text.replace("    disabled", "\tdisabled"));
         set_up.change("one-address on");
         assert_eq!(values(), ["1", "2", "6380"]);
         assert_eq!((set_up.read("secrets/app.url"), set_up.read(BALANCER)), (url, balancer));
@@ -196,6 +197,10 @@ fn a_cache_has_its_own_ports_secrets_and_limit_and_follows_the_hosts() {
         set_up.change("add-instance cache --cache --maxmemory 20% --first-maxmemory 50%");
         set_up.refuses("add-instance cache --maxmemory 5%", "already");
         set_up.change("add-instance team --maxmemory 10% --backup-to s3://backups/team");
+        fs::rename(set_up.path("secrets/team"), set_up.path("team")).expect("our own folder");
+        set_up.refuses("add-host 10.0.0.4", "secrets/team/admin.password is missing");
+        fs::rename(set_up.path("team"), set_up.path("secrets/team")).expect("our own folder");
+        set_up.write("hosts/10.0.0.2/old.conf", &set_up.read("hosts/10.0.0.2/ringslot.conf"));
         set_up.change("add-host 10.0.0.4 --replace 10.0.0.1");
 
         let names = [

@@ -121,6 +121,15 @@ impl Conf {
         });
     }
 
+    pub fn tls_port(&self) -> Option<u16> {
+        self.number("tls-port").filter(|&port| port != 0)
+    }
+
+    /// Returns the ordinary port, if the file names it.
+    pub fn port(&self) -> Option<u16> {
+        self.tls_port().or(self.number("port"))
+    }
+
     pub fn plain_port(&self) -> Option<u16> {
         PLAIN_PORTS.iter().find_map(|name| self.number(name).filter(|&port| port != 0))
     }

@@ -22,7 +22,7 @@ const SECTIONS: [&str; 12] = [
     "ring",
 ];
 /// Turns a section off. The address follows, because the line `bind` does not have a name.
-const DISABLED: &str = "    disabled # `ringslot init one-address on` serves again at ";
+const DISABLED: &str = "disabled # `ringslot init one-address on` serves again at ";
 
 #[derive(Clone)]
 pub struct Haproxy {
@@ -61,7 +61,7 @@ impl Haproxy {
 
     /// Returns the address at which applications reach an instance, or did while its section was on.
     pub fn address(&self, instance: &Instance, files: &Directory) -> Result<Endpoint, String> {
-        let noted = self.lines[self.section(instance)?].iter().find_map(|line| line.strip_prefix(DISABLED));
+        let noted = self.lines[self.section(instance)?].iter().find_map(|line| noted_address(line));
         match noted {
             Some(address) => {
                 address.trim().parse().map_err(|why| format!("The line `disabled` in {FILE} is wrong: {why}"))
@@ -115,9 +115,9 @@ impl Haproxy {
     pub fn turn(&mut self, instance: &Instance, address: &Endpoint, is_on: bool) -> Result<(), String> {
         let section = self.section(instance)?;
         let mut lines = self.lines[section.clone()].to_vec();
-        lines.retain(|line| !line.starts_with(DISABLED));
+        lines.retain(|line| noted_address(line).is_none());
         if !is_on {
-            lines.insert(1, format!("{DISABLED}{}", address.host.at(address.port)));
+            lines.insert(1, format!("    {DISABLED}{}", address.host.at(address.port)));
         }
         self.lines.splice(section, lines);
         Ok(())
@@ -147,7 +147,7 @@ impl Haproxy {
             ));
         }
         let mut lines = vec![String::new(), format!("listen {}", new.own("ringslot"))];
-        for line in old[1..].iter().filter(|line| !line.starts_with(DISABLED)) {
+        for line in old[1..].iter().filter(|line| noted_address(line).is_none()) {
             lines.push(match bound(line) {
                 Some((host, port)) => with_word(line, 1, &format!("{host}:{}", port.saturating_add(offset))),
                 None => line.clone(),
@@ -176,6 +176,11 @@ impl fmt::Display for Haproxy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.lines.iter().try_for_each(|line| writeln!(f, "{line}"))
     }
+}
+
+/// Returns the address in the line that turns a section off, however that line is indented.
+fn noted_address(line: &str) -> Option<&str> {
+    line.trim_start().strip_prefix(DISABLED)
 }
 
 fn plain_place(node: &Node) -> Option<String> {

@@ -12,6 +12,7 @@ use super::Outcome;
 use super::conf::Conf;
 use super::directory::Directory;
 use crate::init::host::{Host, USUAL_PORT};
+use crate::init::instance_name;
 use crate::init::layout::check_hosts;
 use std::collections::BTreeSet;
 
@@ -60,7 +61,27 @@ impl SetUp {
         let set_up = SetUp { instances };
         check_hosts(&set_up.hosts())?;
         set_up.instances.iter().try_for_each(Instance::check)?;
+        set_up.check_complete(files)?;
         Ok(set_up)
+    }
+
+    /// Fails if a host has the file of an instance whose passwords are missing. A change would pass over that instance.
+    fn check_complete(&self, files: &Directory) -> Result<(), String> {
+        for (path, bytes) in files.below("hosts") {
+            let Some((_, stem)) = path.strip_suffix(".conf").and_then(|it| it.split_once('/')) else {
+                continue;
+            };
+            // A file that a node includes has no port, and an old copy of a node's file has the port of that node.
+            let port = Conf::of(&String::from_utf8_lossy(&bytes)).port();
+            let is_other = port.is_some_and(|port| self.nodes().all(|node| node.port() != port));
+            if is_other && instance_name(stem).is_ok() {
+                return Err(format!(
+                    "hosts/{path} is a node of another instance, and secrets/{stem}/admin.password is missing. \
+                     Bring that folder back for this command, or move the files of that instance away."
+                ));
+            }
+        }
+        Ok(())
     }
 
     pub fn first(&self) -> &Instance {
@@ -160,7 +181,7 @@ impl Instance {
     }
 
     pub fn has_tls(&self) -> bool {
-        self.nodes[0].tls_port().is_some()
+        self.nodes[0].conf.tls_port().is_some()
     }
 
     /// Returns whether a node has its plain port on.
@@ -188,12 +209,8 @@ impl Instance {
 }
 
 impl Node {
-    fn tls_port(&self) -> Option<u16> {
-        self.conf.number("tls-port").filter(|&port| port != 0)
-    }
-
     pub fn port(&self) -> u16 {
-        self.tls_port().or(self.conf.number("port")).unwrap_or(USUAL_PORT)
+        self.conf.port().unwrap_or(USUAL_PORT)
     }
 
     /// Returns the address of its ordinary port.
