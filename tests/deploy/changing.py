@@ -66,6 +66,9 @@ def a_full_cache_refuses_no_job(operator: Operator, host: Host) -> None:
     operator.follow(page("--cache"))
     assert round(70 * as_admin(host, 7000, "secrets").info("memory")["maxmemory"] / before) == 50
 
+    as_admin(host, 7100, "secrets/cache").config_set("maxmemory", "45%")
+    assert "may be 80% at most" in operator.refusal(page("apply"))
+
     # A fifth of this machine would take too long to fill.
     as_admin(host, 7100, "secrets/cache").config_set("maxmemory", "8mb")
     queue, cache = connect(url_of("secrets")), connect(url_of("secrets/cache"))
@@ -108,6 +111,15 @@ def a_node_that_cannot_write_its_file_changes_no_other(hosts: list[Host]) -> Non
     assert_members(hosts)
 
 
+def no_empty_cluster_takes_the_place_of_an_instance(hosts: list[Host]) -> None:
+    """Exchanges all hosts of the cache at once, while the first instance keeps its fourth one."""
+    operator = Operator(shutil.copytree(SETUP, WORK / "exchanged"), hosts)
+    operator.run("rm hosts/10.0.0.4/cache.conf")
+    for old, new in [(1, 5), (2, 10), (3, 6)]:
+        operator.run(f"ringslot init add-host 10.0.0.{new} --replace 10.0.0.{old}")
+    assert "No running member of the instance cache" in operator.refusal(page("apply"))
+
+
 def hosts_come_and_go(operator: Operator, hosts: list[Host]) -> int:
     """Returns the number of keys that a client has written meanwhile."""
     writer = Writer(connect(url_of("secrets")))
@@ -116,6 +128,7 @@ def hosts_come_and_go(operator: Operator, hosts: list[Host]) -> int:
     operator.follow(page("add-host 10.0.0.4"))
     operator.apply()
     assert "has no file for it" in outdated.refusal(page("apply"))
+    no_empty_cluster_takes_the_place_of_an_instance(hosts)
     assert_members(hosts[:4])
     operator.follow(page("remove-host"))
     assert not hosts[0].services

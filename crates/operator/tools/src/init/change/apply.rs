@@ -23,7 +23,7 @@ use crate::client::info_field;
 use crate::init::{INSTALLED, memory_limit};
 use crate::rebalance;
 use crate::terminal::{say, say_lines};
-use look::Look;
+use look::{Look, Running};
 use plan::Next;
 use std::path::Path;
 use std::process::ExitCode;
@@ -67,7 +67,8 @@ pub fn run(options: &Options) -> Outcome<ExitCode> {
         let (index, next) = nexts[0].clone();
         if !matches!(next, Next::Wait(_)) {
             looks.iter_mut().try_for_each(secrets::check)?;
-            room::check(&looks, limit)?;
+            check_versions(&looks, index, &next)?;
+            room::check(&looks, limit, next == Next::Done)?;
             if let Some(limit) = limit.take() {
                 settings::set_limit(&mut looks[0], limit)?;
             }
@@ -93,6 +94,26 @@ pub fn run(options: &Options) -> Outcome<ExitCode> {
         }
         last = Some((index, next));
         std::thread::sleep(PAUSE);
+    }
+}
+
+/// Fails if the operator would be sent to a host whose program is too old for the step.
+fn check_versions(looks: &[Look<'_>], index: usize, next: &Next) -> Result<(), String> {
+    let gets_instance = |it: &Running<'_>| {
+        looks[1..].iter().flat_map(|look| &look.absent).any(|(node, _)| node.host == it.node.host)
+    };
+    // Such a program lacks `init plain-port`. It would refuse the file of a new instance, or show values to its user `monitor`.
+    let restarts = matches!(next, Next::Restart { .. });
+    match looks[index]
+        .running
+        .iter()
+        .find(|it| it.is_of_0_9() && restarts)
+        .or_else(|| looks[0].running.iter().find(|it| it.is_of_0_9() && gets_instance(it)))
+    {
+        Some(old) => {
+            Err(format!("{} runs Ringslot 0.9 or older. Upgrade all nodes first.", old.node.place()))
+        }
+        None => Ok(()),
     }
 }
 

@@ -230,7 +230,7 @@ fn start(set_up: &SetUp, hosts: &[Host]) -> [String; 3] {
     let nodes = || set_up.nodes_on(&hosts[0]);
     [
         format!(
-            "Tell the running nodes. This command also checks that the new files fit them:\n{}",
+            "Tell the running nodes. This command also checks that the new files fit them, so go on only when it says so:\n{}",
             steps::APPLY
         ),
         format!(

@@ -4,11 +4,11 @@ use super::plan::{Cluster, Member};
 use super::settings;
 use crate::client::{Access, Address, Client, Login, info_field};
 use crate::init::change::Outcome;
-use crate::init::change::set_up::{Instance, Node};
+use crate::init::change::set_up::{self, Instance, Node};
 use crate::transport::TlsOptions;
 use cluster::{ListedNode, NodeFlags};
 use resp::Response;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
@@ -52,6 +52,7 @@ pub fn access(instance: &Instance) -> Access {
 
 impl<'a> Look<'a> {
     /// Fails if no node of the first instance answers, or if the cluster has a running node that the directory does not know.
+    /// It also fails if only removed hosts can have the cluster.
     pub fn take(instance: &'a Instance) -> Outcome<Look<'a>> {
         let login = access(instance).login()?;
         let mut look = Look {
@@ -67,15 +68,13 @@ impl<'a> Look<'a> {
                 Err(why) => look.absent.push((node, why.to_string())),
             }
         }
+        look.check_founded()?;
         if look.running.is_empty() && instance.name.is_none() {
             let reasons: Vec<&str> = look.absent.iter().map(|(_, why)| why.as_str()).collect();
             return Err(format!("{}\nNo node answers.", reasons.join("\n")).into());
         }
         // A node that has just started knows only itself.
-        let size = |node: &&Running<'_>| {
-            let known = || node.listing.lines().filter_map(ListedNode::parse);
-            (known().any(|it| !it.slots.is_empty()), known().count())
-        };
+        let size = |node: &&Running<'_>| (node.knows_slots(), node.listing.lines().count());
         let Some((listing, info)) =
             look.running.iter().max_by_key(size).map(|it| (it.listing.clone(), it.cluster_info.clone()))
         else {
@@ -98,6 +97,22 @@ impl<'a> Look<'a> {
         look.has_gone_voter = voters.any(|id| !listed.iter().any(|one| one.id == id.trim()));
         look.check_shards()?;
         Ok(look)
+    }
+
+    /// Fails if the cluster may be on removed hosts alone. No `cluster-join` names these, so new nodes would found an empty cluster.
+    fn check_founded(&self) -> Result<(), String> {
+        if self.instance.removed.is_empty() || self.running.iter().any(Running::knows_slots) {
+            return Ok(());
+        }
+        let reasons: String = self.absent.iter().map(|(_, why)| format!("{why}\n")).collect();
+        let removed: BTreeSet<_> = self.instance.removed.iter().map(|node| &node.host).collect();
+        Err(format!(
+            "{reasons}No running member of {} is among the hosts. Start no new node: new nodes alone would found an empty cluster.\n\
+             If its data is on removed hosts ({}), take one of them back with `ringslot init add-host HOST`, and leave its nodes running.\n\
+             Remove it again when this command has nothing left to do. If these hosts have left for good, delete their folders in `removed`.",
+            self.instance.title(),
+            set_up::listed(removed)
+        ))
     }
 
     /// Fails if the cluster has more shards than the files, unless `remove-shard` has lowered their number.
@@ -210,6 +225,16 @@ impl<'a> Running<'a> {
 
     pub fn number(&self, field: &str) -> u64 {
         info_field(&self.info, field).parse().unwrap_or(0)
+    }
+
+    /// Returns whether the node is a member of a cluster that has been founded.
+    fn knows_slots(&self) -> bool {
+        self.listing.lines().filter_map(ListedNode::parse).any(|it| !it.slots.is_empty())
+    }
+
+    /// Returns whether the node runs Ringslot 0.9 or an older one.
+    pub fn is_of_0_9(&self) -> bool {
+        !self.directives.contains_key("standby-user")
     }
 
     /// Returns the node as a member without a role.

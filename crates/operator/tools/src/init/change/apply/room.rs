@@ -14,7 +14,8 @@ fn memory_of(running: &Running<'_>) -> u64 {
 }
 
 /// Fails if the data of the first instance does not fit its new limit, or if a new node does not fit beside the running ones.
-pub fn check(looks: &[Look<'_>], of_first: Option<&str>) -> Result<(), String> {
+/// If no other step remains, it also fails for instances that already run with too much between them.
+pub fn check(looks: &[Look<'_>], of_first: Option<&str>, is_last: bool) -> Result<(), String> {
     let of_first = of_first.map(Limit::of);
     for (running, limit) in
         looks[0].running.iter().filter(|it| !it.node.is_witness()).filter_map(|it| Some((it, of_first?)))
@@ -34,7 +35,8 @@ pub fn check(looks: &[Look<'_>], of_first: Option<&str>) -> Result<(), String> {
     let absent = || {
         looks.iter().flat_map(|look| &look.absent).map(|(node, _)| *node).filter(|node| !node.is_witness())
     };
-    for host in absent().map(|node| &node.host) {
+    let shared = all().filter(|(index, _)| is_last && *index > 0).map(|(_, it)| it.node);
+    for host in absent().chain(shared.filter(|node| !node.is_witness())).map(|node| &node.host) {
         let beside: Vec<_> = all().filter(|(_, it)| it.node.host == *host && !it.node.is_witness()).collect();
         let Some((_, any)) = beside.first() else { continue };
         let limit_of = |(index, running): &(usize, &Running<'_>)| {
@@ -42,7 +44,7 @@ pub fn check(looks: &[Look<'_>], of_first: Option<&str>) -> Result<(), String> {
         };
         let new = absent().filter(|node| node.host == *host).map(|node| Limit::in_file(&node.conf));
         memory::check(host, &beside.iter().map(limit_of).chain(new).collect::<Vec<_>>(), Some(memory_of(any))).map_err(|why| {
-            format!("{why}\nLower maxmemory in the new files, or that of the first instance with `ringslot init apply --maxmemory SIZE`.")
+            format!("{why}\nLower maxmemory in the files of new nodes, by CONFIG SET in running ones, or for the first instance with `ringslot init apply --maxmemory SIZE`.")
         })?;
     }
     Ok(())
