@@ -74,7 +74,8 @@ def the_last_backups_are_kept(program: Path) -> None:
     assert backups() == made[1:] and copies() == files_of(made[1:]) | {"monday/manifest.json"}
     assert last_success() > 0 and (STATE / "backup.prom").stat().st_mode & 0o777 == 0o644
     run("sh", "-c", "promtool check metrics < backup.prom", cwd=STATE)
-    metric = (STATE / "backup.prom").read_text().split()[-2]
+    metric, _, label = (STATE / "backup.prom").read_text().split()[-2].partition("{")
+    assert label == f'directory="{STATE}"}}'
     assert metric in (SOURCE / "deploy/monitoring/alerts.yaml").read_text()
 
 

@@ -139,7 +139,13 @@ fn write_metric(series: &Path, last_success: SystemTime) -> Result<(), Box<dyn E
     let mut file = create(&partial)?;
     writeln!(file, "# HELP {METRIC} When the last good backup was finished, or 0 if there is none.")?;
     writeln!(file, "# TYPE {METRIC} gauge")?;
-    writeln!(file, "{METRIC} {}", last_success.duration_since(UNIX_EPOCH)?.as_secs())?;
+    // A host may take the backups of several instances, and node_exporter serves only one of two equal series.
+    let label = series.display().to_string().replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
+    writeln!(
+        file,
+        "{METRIC}{{directory=\"{label}\"}} {}",
+        last_success.duration_since(UNIX_EPOCH)?.as_secs()
+    )?;
     file.set_permissions(Permissions::from_mode(0o644))?;
     file.sync_all()?;
     Ok(fs::rename(partial, path)?)
