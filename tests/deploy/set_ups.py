@@ -90,8 +90,8 @@ def mistakes_are_undone(host: Host, folder: Path, application: redis.Redis) -> N
     dry_run = (
         login + undo_flush.splitlines()[0] + "\n" + block("recovering", "--at 14:02").replace("14:02", f"@{moment}")
     )
-    for commands, cart in [(dry_run, b"bad"), (dry_run.replace("--dry-run", ""), b"good")]:
-        host.run(commands, folder)
+    for script, cart in [(dry_run, b"bad"), (dry_run.replace("--dry-run", ""), b"good")]:
+        host.run(script, folder)
         assert carts.mget("cart:1", "session:1") == [cart, b"ended"]
 
 
