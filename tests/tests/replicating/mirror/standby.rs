@@ -384,3 +384,17 @@ fn a_planned_promotion_loses_nothing_there_and_back() {
         assert_eq!(mirror.end().code, 1);
     }
 }
+
+#[test]
+fn replicas_that_log_in_as_default_keep_their_password() {
+    let ([source, standby], [from, to]) = regions();
+    let client = &mut standby.client();
+    client.call(&args("CONFIG SET masterauth ours requirepass ours")).ok();
+    run(&source, "CONFIG SET timeout 7000 requirepass theirs");
+    let mut mirror = service(&from, &to, &[]).following();
+    mirror.until("the settings follow", |_| {
+        say(client, "CONFIG GET timeout").contains("7000").then_some(()).ok_or(String::new())
+    });
+    client.call(&args("AUTH ours")).ok();
+    assert!(mirror.notes().contains("log in as `default`"), "{}", mirror.notes());
+}

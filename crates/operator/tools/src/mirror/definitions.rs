@@ -201,6 +201,9 @@ impl Definitions {
             for change in &changes {
                 result = result.and(self.apply(change, target));
             }
+            if changes.iter().any(|change| matches!(&change.command[0][..], b"ACL" | b"CONFIG")) {
+                Settings::store(target)?;
+            }
             if result.is_ok() {
                 marker.definitions = subjects;
                 break;

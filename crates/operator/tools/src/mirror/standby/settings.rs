@@ -16,6 +16,8 @@ const OWN_FAMILIES: [&str; 4] = ["standby", "cluster-", "sync-commit", "min-"];
 /// Applications rely on this one.
 const OF_APPLICATIONS: &str = "cluster-allow-cross-slot";
 
+const DEFAULT: &[u8] = b"default";
+
 type Values = BTreeMap<Vec<u8>, Vec<u8>>;
 
 pub struct Settings {
@@ -30,20 +32,19 @@ impl Settings {
 
     /// Returns why nothing follows, or not everywhere.
     pub fn limitation(source: &Side, target: &mut Side) -> Step<Option<&'static str>> {
-        let node = target.serving()[0];
         Ok(if !super::are_standbys(target) {
             Some(
                 "The target has no `standby yes`. So applications can write there, and it gets no users, settings or lag.",
             )
         } else if !source.nodes().iter().all(|node| node.is_ringslot) {
             Some("The source is not Ringslot, so its users and settings do not follow.")
-        } else if target.is_cluster()
-            && read_directives(target, node, &["acl-cluster", "config-cluster"])?
-                .values()
-                .any(|value| value != b"yes")
-        {
+        } else if target.is_cluster() && !shares_settings(target)? {
             Some(
                 "Without acl-cluster and config-cluster, the target's replicas get no users and settings, and no promotion.",
+            )
+        } else if own_users(target, target.serving()[0])?.iter().any(|name| name == DEFAULT) {
+            Some(
+                "The target's nodes or its mirror log in as `default`, so that user does not follow the source.",
             )
         } else {
             None
@@ -64,8 +65,8 @@ impl Settings {
         let (guide, names) = (source.serving()[0], self.directives());
         let (users, directives) = (read_users(source, guide)?, read_directives(source, guide, &names)?);
         for node in target.serving() {
-            let own = read_directives(target, node, &["standby-user", "masteruser"])?;
-            let follows = |name: &Vec<u8>| !own.values().any(|own| own == name) && !self.keeps(name);
+            let own = own_users(target, node)?;
+            let follows = |name: &Vec<u8>| !own.contains(name) && !self.keeps(name);
             let found = read_users(target, node)?;
             plan.found.extend(found.keys().map(|name| subject("user", name)));
             for name in found.keys().filter(|name| follows(name) && !users.contains_key(*name)) {
@@ -95,6 +96,18 @@ impl Settings {
         Ok(())
     }
 
+    /// Lets the primaries write their users and directives to their files, unless they store them anyway. Otherwise a restart
+    /// would bring old passwords back, and after a disaster no mirror corrects them. A node without such a file refuses.
+    pub fn store(target: &mut Side) -> Step {
+        if !shares_settings(target)? {
+            for node in target.serving() {
+                target.call(node, 0, &["ACL", "SAVE"]);
+                target.call(node, 0, &["CONFIG", "REWRITE"]);
+            }
+        }
+        Ok(())
+    }
+
     fn keeps(&self, name: &[u8]) -> bool {
         self.kept.iter().any(|kept| kept.as_bytes() == name)
     }
@@ -108,6 +121,20 @@ impl Settings {
         let shared = config::TABLE.iter().filter(|row| row.is_shared() && row.effect == Effect::Used);
         shared.map(|row| row.name).filter(|name| !is_own(name) && !self.keeps(name.as_bytes())).collect()
     }
+}
+
+/// Returns the users of a standby's mirror and of its replicas. With only a `masterauth`, replicas log in as `default`.
+fn own_users(side: &mut Side, node: usize) -> Step<Vec<Vec<u8>>> {
+    let mut values = read_directives(side, node, &["standby-user", "masteruser", "masterauth"])?;
+    let mut take = |name: &str| values.remove(name.as_bytes()).filter(|value| !value.is_empty());
+    let of_replicas = take("masteruser").or(take("masterauth").map(|_| DEFAULT.to_vec()));
+    Ok(take("standby-user").into_iter().chain(of_replicas).collect())
+}
+
+/// Returns whether the nodes of a side share and store their users and directives.
+fn shares_settings(side: &mut Side) -> Step<bool> {
+    let (node, names) = (side.serving()[0], ["acl-cluster", "config-cluster"]);
+    Ok(side.is_cluster() && read_directives(side, node, &names)?.values().all(|value| value == b"yes"))
 }
 
 /// Returns the texts of a reply that is a list of them.
