@@ -386,6 +386,36 @@ fn a_planned_promotion_loses_nothing_there_and_back() {
 }
 
 #[test]
+fn a_standby_that_restarts_keeps_its_users_and_a_promotion_tells_of_its_losses() {
+    let ([source, standby], [from, to]) = regions();
+    run(&source, "MSET a 1 b 2; ACL SETUSER app on >new; CONFIG SET timeout 7000");
+    run(&standby, "SAVE");
+    let mut mirror = service(&from, &to, &[]).following();
+    await_checkpoint(&mut mirror, &[&standby]);
+    await_reply(&mut mirror, &standby, "CONFIG GET timeout", &source);
+    await_checkpoint(&mut mirror, &[&standby]);
+    drop(source);
+    let standby = standby.crash().start_again();
+    mirror.until("the marker is back", |_| {
+        (run(&standby, "DBSIZE").integer() == 1).then_some(()).ok_or(String::new())
+    });
+    promote(&format!("--standby {to}"), 0, "may have lost earlier writes");
+    assert_eq!(run(&standby, "CONFIG GET timeout").items()[1].text(), "7000");
+    run(&standby, "AUTH app new");
+}
+
+#[test]
+fn the_standby_user_cannot_shut_itself_out() {
+    let node = setup().start();
+    let client = &mut node.client();
+    assert!(say(client, "CONFIG SET standby-user default").contains("another user"));
+    run(&node, "CONFIG SET standby-user default standby yes");
+    assert!(say(client, "CONFIG SET standby NO").contains("another user"));
+    promote(&format!("--standby 127.0.0.1:{} --force", node.port()), 1, "another user");
+    run(&node, "CONFIG SET standby no standby-user mirror; SET a 1");
+}
+
+#[test]
 fn replicas_that_log_in_as_default_keep_their_password() {
     let ([source, standby], [from, to]) = regions();
     let client = &mut standby.client();

@@ -55,6 +55,9 @@ fn set(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     let arguments: Vec<&[u8]> = args.from(2).iter().collect();
     let pairs: Vec<(&[u8], &[u8])> =
         arguments.as_chunks::<2>().0.iter().map(|pair| (pair[0], pair[1])).collect();
+    if shuts_caller_out(cx, &pairs) {
+        return Err(CommandError::own_standby_user());
+    }
     let context = SetContext { client_is_local: cx.session.is_local, loading: false, refuse_missing: true };
     let changed = cx.config.set(&pairs, context).map_err(|error| CommandError::config_set(&error))?;
     if changed.contains(config::Id::Requirepass) {
@@ -70,6 +73,16 @@ fn set(cx: &mut ControlExec<'_>, args: Args<'_>, reply: &mut Reply) -> Result {
     }
     reply.ok();
     Ok(())
+}
+
+/// Returns whether the caller would be the `standby-user` of a node that is no standby, and so could not take that change back.
+fn shuts_caller_out(cx: &ControlExec<'_>, pairs: &[(&[u8], &[u8])]) -> bool {
+    let value =
+        |id| pairs.iter().find(|(name, _)| config::Id::find(name) == Some(id)).map(|(_, value)| *value);
+    let is_standby =
+        value(config::Id::Standby).map_or(cx.config.standby(), |value| !value.eq_ignore_ascii_case(b"no"));
+    let user = value(config::Id::StandbyUser).or(cx.config.standby_user());
+    !is_standby && cx.config.users().get(cx.session.user).is_some_and(|caller| user == Some(caller.name()))
 }
 
 /// CONFIG REWRITE

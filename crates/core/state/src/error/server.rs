@@ -318,6 +318,11 @@ impl CommandError {
         fixed("READONLY The standby-user can change nothing here, because this node is no standby.")
     }
 
+    /// CONFIG SET would shut its own user out.
+    pub fn own_standby_user() -> CommandError {
+        fixed("ERR With 'standby no', the standby-user can change nothing. Send this as another user.")
+    }
+
     /// CLIENT IMPORT-SOURCE needs `import-mode`.
     pub fn not_in_import_mode() -> CommandError {
         fixed("ERR Server is not in import mode")

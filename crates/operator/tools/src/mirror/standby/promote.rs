@@ -66,6 +66,10 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         say("Nothing was changed: these nodes are no standby, or have been promoted already.");
         return Ok(ExitCode::SUCCESS);
     }
+    let user = standby.url.login.user();
+    if standby.nodes().iter().any(|node| node.info.text("standby_user") == user) {
+        return Err("This is the standby-user, who could change nothing after the promotion. Log in as another user. Nothing was changed.".into());
+    }
     if synced_at_ms(&checkpoints).is_none() && !options.force {
         return Err("No mirror with --standby has finished a copy into these nodes, so keys may be missing. Nothing was changed. \
                     --force promotes them all the same."
@@ -92,7 +96,7 @@ pub fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         .map_err(|fault| format!("{fault}\nThe promotion is not complete. Run the same command again."))?;
     match has_everything {
         true => say("Promoted. The standby has all writes of the source, which refuses further ones."),
-        false => tell_losses(&checkpoints),
+        false => tell_losses(&checkpoints, &standby),
     }
     say("Point the applications to the promoted nodes, and disable the service of the mirror.");
     Ok(ExitCode::SUCCESS)
@@ -221,13 +225,23 @@ fn set_everywhere(side: &mut Side, values: &[&str]) -> Step {
     Ok(())
 }
 
-fn tell_losses(checkpoints: &Checkpoints) {
+fn tell_losses(checkpoints: &Checkpoints, standby: &Side) {
     let synced = synced_at_ms(checkpoints)
         .and_then(|ms| Some((ms, DateTime::from_timestamp_millis(ms.try_into().ok()?)?)));
     say(synced.map_or("Promoted. The standby has never had a whole copy.".into(), |(ms, time)| {
         let (time, age) = (time.format("%Y-%m-%d %H:%M:%S UTC"), now_ms().saturating_sub(ms) / 1000);
         format!("Promoted. The standby has had all writes of the source up to {time}, which is {age} s ago.")
     }));
+    for node in standby.nodes() {
+        let has_kept = |one: &Checkpoint| one.kept_slots(&node.info, &node.slots) == node.slots;
+        if synced.is_some() && !checkpoints.values().all(has_kept) {
+            say(format!(
+                "Warning: {} has restarted, taken over or got other slots since then, and may have lost earlier writes, too. \
+                 It has {} keys.",
+                node.address, node.keys
+            ));
+        }
+    }
     if let left @ 1.. = checkpoints.values().map(|checkpoint| checkpoint.slots_left).max().unwrap_or(0) {
         say(format!(
             "The mirror was copying {left} slots. Some of their keys may be newer, older or missing."
