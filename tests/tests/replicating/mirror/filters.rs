@@ -217,3 +217,15 @@ fn a_dry_run_tells_the_fate_of_each_key() {
     assert!(dry_run("mirror --shared").text.contains("needs filters"));
     assert_eq!((run(&target, "DEBUG DIGEST"), run(&target, "FUNCTION LIST").items().len()), (digest, 0));
 }
+
+#[test]
+fn no_write_goes_round_between_mirrors_with_different_filters() {
+    let (old, new) = pair();
+    run(&old, "SET a:n 1");
+    let _there = Mirror::between(&old, &new, &["--shared", "--match", "a:*"]).following();
+    for options in ["--replace", "--replace --shared --db 0"] {
+        Mirror::between(&new, &old, &flags(options, &[])).fails_with(&["only one direction"]);
+    }
+    Mirror::between(&new, &old, &["--shared", "--match", "b:*"]).following().finish();
+    Mirror::between(&new, &setup().start(), &[]).following().finish();
+}

@@ -386,6 +386,41 @@ fn a_planned_promotion_loses_nothing_there_and_back() {
 }
 
 #[test]
+fn a_standby_that_would_get_no_changes_is_refused() {
+    let ([source, _standby], [from, to]) = regions();
+    run(&source, "CONFIG SET notify-keyspace-events Ex");
+    service(&from, &to, &["--scan"]).fails_with(&["needs PSYNC or all keyspace events"]);
+    run(&source, "CONFIG SET notify-keyspace-events EA");
+    service(&from, &to, &["--scan"]).following().finish();
+}
+
+#[test]
+fn a_mirror_does_not_hide_the_lag_of_another_one() {
+    let ([_source, standby], [from, to]) = regions();
+    let start = |pattern| service(&from, &to, &["--shared", "--match", pattern]).following();
+    let (mut first, second) = (start("a:*"), start("b:*"));
+    let await_reports = |mirror: &mut Mirror| {
+        run(&standby, "CONFIG RESETSTAT");
+        mirror.until("two reports", |_| {
+            let row = field(&standby, "cmdstat_config|set");
+            (!row.is_empty() && !row.starts_with("calls=1,")).then_some(()).ok_or(row)
+        });
+    };
+    await_reports(&mut first);
+    drop(second);
+    let ended_ms = standby.client().server_time_ms();
+    for restarts in [false, true] {
+        if restarts {
+            drop(first);
+            first = start("a:*");
+        }
+        await_reports(&mut first);
+        let told = run(&standby, "CONFIG GET standby-synced-at").items()[1].text();
+        assert!(told.parse::<i64>().is_ok_and(|told| told <= ended_ms), "{told} {ended_ms}");
+    }
+}
+
+#[test]
 fn a_standby_that_restarts_keeps_its_users_and_a_promotion_tells_of_its_losses() {
     let ([source, standby], [from, to]) = regions();
     run(&source, "MSET a 1 b 2; ACL SETUSER app on >new; CONFIG SET timeout 7000");

@@ -137,7 +137,7 @@ impl<'a> Follower<'a> {
         if self.options.standby {
             Settings::limitation(source, target)?.into_iter().for_each(|note| self.report.note(note));
             let stored = self.copier.marker.checkpoint.as_ref();
-            self.standby = Some(Standby::new(stored));
+            self.standby = Some(Standby::new(stored, target)?);
             // No command lists the hashes whose fields expire.
             match stored.map(|stored| stored.has_field_expiry) {
                 Some(true) => self.copier.expiries.suspect_all(Part::Field, u64::MAX),
@@ -258,8 +258,7 @@ impl<'a> Follower<'a> {
         self.copier.tracker.doubt_slots(&changes.moved);
         self.renew_checkpoint(&changes);
         self.copier.marker.keep(&mut self.copier.target)?;
-        self.standby.iter_mut().for_each(|standby| standby.report(&mut self.copier.target));
-        Ok(())
+        self.standby.iter_mut().try_for_each(|standby| standby.report(&mut self.copier.target))
     }
 
     /// Takes a survey of the target, which has come after all replies to writes.
@@ -408,7 +407,7 @@ impl<'a> Follower<'a> {
         let mut has_worked = false;
         for index in 0..self.shards.len() {
             let shard = &mut self.shards[index];
-            shard.poll_feed(&mut self.copier.tracker, &mut self.report)?;
+            shard.poll_feed(&mut self.copier.tracker, &mut self.report, self.options.standby)?;
             if self.copier.target.trouble().is_some() {
                 break;
             }

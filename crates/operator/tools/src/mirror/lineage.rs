@@ -66,6 +66,11 @@ impl Lineage {
         }
     }
 
+    /// Returns whether a primary of a side is one of these.
+    pub fn has_any(&self, side: &Side) -> bool {
+        self.primaries.iter().any(|old| side.nodes().iter().any(|node| node.id == old.run_id))
+    }
+
     /// Fails if the source seems to have lost data that the target has.
     pub fn check(&self, source: &mut Side, target: &mut Side) -> Step {
         for (slots, kinship) in self.suspects(source) {

@@ -168,6 +168,7 @@ impl Marker {
                 return Err(in_source(&key));
             }
         }
+        territory::refuse_circle(source, target)?;
         let (name, key) = (source.url.name(), territory::key(&target.filter));
         let (found, is_guarded) = (read(target, &key)?, standby::are_standbys(target));
         let outdated = if found.is_none() {

@@ -70,7 +70,7 @@ impl Report {
             self.note(BLIND_SPOTS);
         }
         let finding = match classes {
-            Some(classes) if classes.contains('A') && classes.contains(['E', 'K']) => return,
+            Some(classes) if has_all_events(classes) => return,
             Some(_) => "does not send the mirror all keyspace events",
             None => "does not tell whether it sends keyspace events",
         };
@@ -79,6 +79,11 @@ impl Report {
              the last comparison."
         ));
     }
+}
+
+/// Returns whether a value of `notify-keyspace-events` lets the mirror hear of all kinds of writes.
+pub fn has_all_events(classes: &str) -> bool {
+    classes.contains('A') && classes.contains(['E', 'K'])
 }
 
 impl Progress {

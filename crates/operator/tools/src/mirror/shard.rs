@@ -10,7 +10,7 @@ use super::changes::{Feed, Reach, Replay, Room, Seen, Start, Stream, Wish};
 use super::copy::{Copier, Load};
 use super::fault::{Fault, Step};
 use super::nodes::{Node, Side};
-use super::report::Report;
+use super::report::{Report, has_all_events};
 use super::standby::Position;
 use super::tracker::Tracker;
 use crate::client::Address;
@@ -258,8 +258,8 @@ impl Shard {
         (self.history, self.stream, self.reached) = (history, Stream::at(offset, 0), None);
     }
 
-    /// Takes the source's answer to a new feed. Fails if the feed cannot keep what it receives.
-    pub fn poll_feed(&mut self, tracker: &mut Tracker, report: &mut Report) -> Step {
+    /// Takes the source's answer to a new feed. Fails if the feed cannot keep what it receives, or if a standby would get no changes.
+    pub fn poll_feed(&mut self, tracker: &mut Tracker, report: &mut Report, is_standby: bool) -> Step {
         let start = self.feed.received().start.take();
         match start {
             Some(Start::Continued(id)) => {
@@ -279,6 +279,14 @@ impl Shard {
                 self.stage = Stage::Snapshot(None);
             }
             Some(Start::Events { refusal, classes }) => {
+                // A standby has no last comparison, so it would keep its first copy, and show no lag.
+                if is_standby && classes.as_deref().is_some_and(|classes| !has_all_events(classes)) {
+                    return Err(Fault::Fatal(format!(
+                        "A standby needs PSYNC or all keyspace events of {}. Allow PSYNC there, or set notify-keyspace-events to EA, \
+                         and allow PSUBSCRIBE.",
+                        self.address
+                    )));
+                }
                 report.note_events(&self.address, refusal.as_deref(), classes.as_deref());
                 self.begin_anew(None, 0, tracker);
                 self.stage = Stage::Events;

@@ -7,6 +7,7 @@
 //! 1. The nodes decide who may write, so no mirror can touch a promoted standby, however late it wakes up. The mirror only tells why.
 //! 2. A [`Checkpoint`] in the marker lets a later run go on without a copy. The same run goes back to it when the target fails over.
 //! 3. The mirror tells the target's primaries up to when they have all writes. They compute the lag, so it grows when the mirror is dead.
+//!    Where several mirrors share a standby, each tells the time of the one that is furthest behind.
 
 mod checkpoint;
 pub mod promote;
@@ -17,10 +18,12 @@ pub use settings::Settings;
 
 use super::fault::{Fault, Step};
 use super::nodes::{Node, Side};
+use super::{marker, territory};
 use crate::pipeline::Pipeline;
 use crate::restore::payloads::now_ms;
 use crate::terminal::printable_message;
 use resp::write_command;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// How often the target hears of the lag.
@@ -64,6 +67,8 @@ pub struct Standby {
     /// The target has had all writes up to this unix time.
     pub synced_at_ms: Option<u64>,
     reported_at: Option<Instant>,
+    /// The names of the markers that the target has had. Only a mirror with a filter can have others beside it.
+    markers: BTreeSet<String>,
     /// Since when the source has refused writes, as it does before a planned promotion.
     frozen_since: Option<Instant>,
     /// When the last copy of the definitions that has succeeded began.
@@ -71,9 +76,10 @@ pub struct Standby {
 }
 
 impl Standby {
-    pub fn new(stored: Option<&Checkpoint>) -> Standby {
+    pub fn new(stored: Option<&Checkpoint>, target: &mut Side) -> Step<Standby> {
+        let markers = if target.filter.is_active() { territory::markers(target)? } else { BTreeSet::new() };
         let synced_at_ms = stored.and_then(|stored| stored.synced_at_ms);
-        Standby { rewind: stored.cloned(), synced_at_ms, ..Standby::default() }
+        Ok(Standby { rewind: stored.cloned(), synced_at_ms, markers, ..Standby::default() })
     }
 
     /// Takes a survey of the source. Returns whether a promotion may be waiting for the last definitions.
@@ -96,9 +102,10 @@ impl Standby {
     }
 
     /// Rule 3. A node that does not take the report shows a lag that grows, so a refusal needs no answer here.
-    pub fn report(&mut self, target: &mut Side) {
+    pub fn report(&mut self, target: &mut Side) -> Step {
         let is_due = self.reported_at.is_none_or(|at| at.elapsed() >= REPORT_EVERY);
-        let Some(synced_at_ms) = self.synced_at_ms.filter(|_| is_due) else { return };
+        let Some(own_ms) = self.synced_at_ms.filter(|_| is_due) else { return Ok(()) };
+        let synced_at_ms = own_ms.min(self.synced_by_others_ms(target)?);
         let mut pipeline = Pipeline::default();
         for node in target.serving().into_iter().filter(|&node| is_standby(&target.nodes()[node])) {
             write_command(
@@ -108,6 +115,21 @@ impl Standby {
         }
         pipeline.run(target, |(), _| ());
         self.reported_at = Some(Instant::now());
+        Ok(())
+    }
+
+    /// Returns up to when the target has all writes of its other mirrors, which is 0 if one has never had a whole copy.
+    fn synced_by_others_ms(&mut self, target: &mut Side) -> Step<u64> {
+        let mut earliest_ms = u64::MAX;
+        if target.filter.is_active() && are_standbys(target) {
+            let (own, user) = (territory::key(&target.filter), target.url.login.user().to_owned());
+            self.markers.extend(territory::running(target, Some(&user)));
+            for name in self.markers.iter().filter(|name| **name != own) {
+                let Some(other) = marker::read(target, name)? else { continue };
+                earliest_ms = earliest_ms.min(other.checkpoint.and_then(|it| it.synced_at_ms).unwrap_or(0));
+            }
+        }
+        Ok(earliest_ms)
     }
 }
 

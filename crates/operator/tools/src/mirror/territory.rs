@@ -3,6 +3,7 @@
 //! 1. The name of a mirror's [marker](super::marker) depends only on these keys. All markers are in one slot of database 0.
 //! 2. No mirror lists, copies or deletes a marker as if it were data.
 //! 3. A mirror does not begin beside one whose keys may be its own, because each would delete the other's.
+//! 4. Nor does it begin while another mirror carries such keys the other way, because each write would go round for ever.
 
 use super::fault::{Fault, Step};
 use super::marker;
@@ -61,6 +62,22 @@ pub fn markers(side: &mut Side) -> Step<BTreeSet<String>> {
             return Ok(names);
         }
     }
+}
+
+/// Returns the names of the markers whose mirrors have a filter and are connected. That needs no scan of all keys.
+pub fn running(side: &mut Side, of_user: Option<&str>) -> BTreeSet<String> {
+    side.writing_tags(side.home(slot()), of_user).iter().map(|tag| format!("{PREFIX}{tag}")).collect()
+}
+
+/// Rule 4. The filters of the two mirrors may differ.
+pub fn refuse_circle(source: &mut Side, target: &Side) -> Step {
+    for name in running(source, None) {
+        let Some(other) = marker::read(source, &name)? else { continue };
+        if other.lineage.has_any(target) && other.filter.may_overlap(&source.filter.at_source()) {
+            return Err(marker::in_source(&name));
+        }
+    }
+    Ok(())
 }
 
 /// Rule 3. With `replaces`, returns the markers that earlier runs from this source have left with other filters.

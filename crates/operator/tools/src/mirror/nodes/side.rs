@@ -150,6 +150,17 @@ impl Side {
         territory::tag(&self.filter).map_or(WRITER.into(), |tag| format!("{WRITER}-{tag}"))
     }
 
+    /// Returns the tags of the mirrors with filters that are writing to a node. There are none where CLIENT is not allowed.
+    pub fn writing_tags(&mut self, node: usize, of_user: Option<&str>) -> Vec<String> {
+        let command =
+            ["CLIENT", "LIST"].into_iter().chain(of_user.into_iter().flat_map(|user| ["USER", user]));
+        let Response::Text(list) = self.call(node, 0, &Vec::from_iter(command)) else { return Vec::new() };
+        let list = String::from_utf8_lossy(&list);
+        let names =
+            list.split(' ').filter_map(|field| field.strip_prefix("name=")).filter(|name| *name != READER);
+        names.filter_map(|name| name.strip_prefix(WRITER)?.strip_prefix('-')).map(String::from).collect()
+    }
+
     /// Returns whether the side is a server outside of a cluster, and without Sentinels.
     fn is_single(&self) -> bool {
         !self.is_cluster() && self.url.sentinel.is_none()
