@@ -384,3 +384,82 @@ fn a_planned_promotion_loses_nothing_there_and_back() {
         assert_eq!(mirror.end().code, 1);
     }
 }
+
+#[test]
+fn a_standby_that_would_get_no_changes_is_refused() {
+    let ([source, _standby], [from, to]) = regions();
+    run(&source, "CONFIG SET notify-keyspace-events Ex");
+    service(&from, &to, &["--scan"]).fails_with(&["needs PSYNC or all keyspace events"]);
+    run(&source, "CONFIG SET notify-keyspace-events EA");
+    service(&from, &to, &["--scan"]).following().finish();
+}
+
+#[test]
+fn a_mirror_does_not_hide_the_lag_of_another_one() {
+    let ([_source, standby], [from, to]) = regions();
+    let start = |pattern| service(&from, &to, &["--shared", "--match", pattern]).following();
+    let (mut first, second) = (start("a:*"), start("b:*"));
+    let await_reports = |mirror: &mut Mirror| {
+        run(&standby, "CONFIG RESETSTAT");
+        mirror.until("two reports", |_| {
+            let row = field(&standby, "cmdstat_config|set");
+            (!row.is_empty() && !row.starts_with("calls=1,")).then_some(()).ok_or(row)
+        });
+    };
+    await_reports(&mut first);
+    drop(second);
+    let ended_ms = standby.client().server_time_ms();
+    for restarts in [false, true] {
+        if restarts {
+            drop(first);
+            first = start("a:*");
+        }
+        await_reports(&mut first);
+        let told = run(&standby, "CONFIG GET standby-synced-at").items()[1].text();
+        assert!(told.parse::<i64>().is_ok_and(|told| told <= ended_ms), "{told} {ended_ms}");
+    }
+}
+
+#[test]
+fn a_standby_that_restarts_keeps_its_users_and_a_promotion_tells_of_its_losses() {
+    let ([source, standby], [from, to]) = regions();
+    run(&source, "MSET a 1 b 2; ACL SETUSER app on >new; CONFIG SET timeout 7000");
+    run(&standby, "SAVE");
+    let mut mirror = service(&from, &to, &[]).following();
+    await_checkpoint(&mut mirror, &[&standby]);
+    await_reply(&mut mirror, &standby, "CONFIG GET timeout", &source);
+    await_checkpoint(&mut mirror, &[&standby]);
+    drop(source);
+    let standby = standby.crash().start_again();
+    mirror.until("the marker is back", |_| {
+        (run(&standby, "DBSIZE").integer() == 1).then_some(()).ok_or(String::new())
+    });
+    promote(&format!("--standby {to}"), 0, "may have lost earlier writes");
+    assert_eq!(run(&standby, "CONFIG GET timeout").items()[1].text(), "7000");
+    run(&standby, "AUTH app new");
+}
+
+#[test]
+fn the_standby_user_cannot_shut_itself_out() {
+    let node = setup().start();
+    let client = &mut node.client();
+    assert!(say(client, "CONFIG SET standby-user default").contains("another user"));
+    run(&node, "CONFIG SET standby-user default standby yes");
+    assert!(say(client, "CONFIG SET standby NO").contains("another user"));
+    promote(&format!("--standby 127.0.0.1:{} --force", node.port()), 1, "another user");
+    run(&node, "CONFIG SET standby no standby-user mirror; SET a 1");
+}
+
+#[test]
+fn replicas_that_log_in_as_default_keep_their_password() {
+    let ([source, standby], [from, to]) = regions();
+    let client = &mut standby.client();
+    client.call(&args("CONFIG SET masterauth ours requirepass ours")).ok();
+    run(&source, "CONFIG SET timeout 7000 requirepass theirs");
+    let mut mirror = service(&from, &to, &[]).following();
+    mirror.until("the settings follow", |_| {
+        say(client, "CONFIG GET timeout").contains("7000").then_some(()).ok_or(String::new())
+    });
+    client.call(&args("AUTH ours")).ok();
+    assert!(mirror.notes().contains("log in as `default`"), "{}", mirror.notes());
+}
