@@ -32,7 +32,7 @@ run_as_user() {
 run_ringslot() {
     case "${1-}" in
         -v | --version | -h | --help | --check-system) exec ringslot "$@" ;;
-        backup | check | doctor | drain | export | health | init | mirror | rebalance | restore | status) exec ringslot "$@" ;;
+        backup | check | doctor | drain | export | health | init | mirror | promote | rebalance | restore | status) exec ringslot "$@" ;;
         cluster) run_as_user "$@" ;;
     esac
     # The image of Valkey takes options from this variable, and a password may be among them.
@@ -61,7 +61,7 @@ ${RINGSLOT_DEFAULTS-}"
 # Tells a program from a subcommand and from a configuration file. Files that are mounted from Windows are all executable.
 is_program() {
     case "$1" in
-        "" | -* | *.conf | backup | check | cluster | doctor | drain | export | health | init | mirror | rebalance | restore | status) false ;;
+        "" | -* | *.conf | backup | check | cluster | doctor | drain | export | health | init | mirror | promote | rebalance | restore | status) false ;;
         *.sh) true ;;
         */*) [ -f "$1" ] && head -c 4 "$1" | grep -qa -e '^#!/' -e '^#! /' -e '^.ELF' ;;
         *) command -v "$1" >/dev/null ;;

@@ -30,11 +30,13 @@ FEATURES_PORT = 7005
 PASSWORD = "secret"
 # The values that Grafana gives its variables.
 VARIABLES = {"$job": "ringslot|features", "$instance": ".*", "$__rate_interval": "1m", "$__range": "1h"}
-# No node of this test has these at its end: they need TLS, sync commit, an adaptive policy,
+# No node of this test has these at its end: they need TLS, sync commit, an adaptive policy, a standby,
 # or a load or a failure at that moment.
 ABSENT = {
     "ringslot_stalled_job_seconds",
     "ringslot_write_obstacle",
+    "ringslot_standby",
+    "ringslot_standby_lag_seconds",
     "ringslot_tls_certificate_remaining_seconds",
     "ringslot_loading_progress_ratio",
     "ringslot_replication_link_down_seconds",
