@@ -336,8 +336,19 @@ fn the_files_of_another_instance_are_left_out() {
         assert_refused(&both, &stranger, options, "are of different clusters");
     }
     assert!(restored(&both, server, &["--before-flush"]).contains("is of another cluster"));
-    restored(&both, other, &["--at", &moment]);
+    std::os::unix::fs::symlink(other.dir(), server.dir().join("team")).expect("our own directory");
+    restored(&both[..1], other, &["--at", &moment]);
     assert_eq!([keys(server, 0), keys(other, 0)], [["ours"], ["theirs"]]);
+}
+
+#[test]
+fn the_indexes_that_a_flush_has_dropped_in_a_cluster_of_one_shard_come_back() {
+    let cluster = Cluster::join([timed()]);
+    let server = &cluster.servers[0];
+    send(server, &["FT.CREATE a SCHEMA t TEXT", "FT.CREATE b SCHEMA t TEXT", "FT.CREATE c SCHEMA t TEXT"]);
+    send(server, &["FT.DROPINDEX c", "FLUSHALL"]);
+    restored(&[server.dir()], server, &["--before-flush"]);
+    assert_eq!(server.client().call(&["FT._LIST"]).items().len(), 2);
 }
 
 #[test]

@@ -106,7 +106,7 @@ impl Options {
     ) -> Result<Vec<Part>, Box<dyn Error>> {
         let Wanted { from, target, filter, available } = wanted;
         let budget = Budget::begin(self.max_memory.unwrap_or(available / 2));
-        let parts = Node::find_all(from).and_then(|nodes| {
+        let parts = Node::find_all(from, &target).and_then(|nodes| {
             let nodes = clusters::of_one(nodes, target)?;
             let choices = self.choose(&nodes, filter, progress)?;
             rehearse(&nodes, choices, budget, (filter, filtered), progress)
@@ -125,7 +125,7 @@ impl Options {
             let (name, directory) = (flush.name(), nodes[0].directory().display());
             say(format!("The moment is just before the last {name} in {directory}, which has no time."));
             say("Only the keys of that node are restored.");
-            return Ok(vec![plan::before_untimed(flush)]);
+            return Ok(vec![plan::before_untimed(flush, !nodes[0].members().is_empty())]);
         }
         let moment = flush.as_ref().map(|flush| flush.second).or(self.at).expect("a moment is chosen");
         let flushes = flush.as_ref().map(|_| moment.saturating_sub(TOGETHER_S)..moment + TOGETHER_S + 1);
@@ -260,7 +260,7 @@ fn find_flush(
 /// Prints the flushes of all nodes, in the order of their times. Returns whether all files could be read.
 pub fn list_flushes(from: &[PathBuf], progress: &Progress) -> Result<bool, Box<dyn Error>> {
     let (mut lines, mut is_whole) = (Vec::new(), true);
-    for node in &Node::find_all(from)? {
+    for node in &Node::find_all(from, &BTreeSet::new())? {
         let Scanned { timeline, problems } =
             scan::scan(node, 0..node.len(), Timeline::new(0, Some(0..u64::MAX)), progress);
         let directory = node.directory().display();

@@ -117,8 +117,14 @@ fn list(directory: &Path) -> Result<Vec<PathBuf>, String> {
     Ok(paths)
 }
 
-/// Adds the directories with a manifest at or below this one to `found`, each with its `appendfilename`.
-fn search(directory: &Path, depth: usize, found: &mut Vec<(PathBuf, Vec<u8>)>) -> Result<(), String> {
+/// Adds the directories with a manifest at or below this one to `found`, each with its `appendfilename`. Leaves out a second instance,
+/// unless that is the target, whose node ids these are.
+fn search(
+    directory: &Path,
+    depth: usize,
+    target: &BTreeSet<String>,
+    found: &mut Vec<(PathBuf, Vec<u8>)>,
+) -> Result<(), String> {
     let (paths, before) = (list(directory)?, found.len());
     let prefixes = paths.iter().filter_map(|path| path.file_name()?.as_bytes().strip_suffix(b".manifest"));
     let prefixes = prefixes.filter(|prefix| !prefix.starts_with(b"temp-"));
@@ -129,8 +135,9 @@ fn search(directory: &Path, depth: usize, found: &mut Vec<(PathBuf, Vec<u8>)>) -
     let is_of_first = paths.iter().any(|path| belongs_to_first_instance(path));
     for path in paths.iter().filter(|path| path.is_dir() && !path.ends_with("lost+found")) {
         let before = found.len();
-        search(path, depth - 1, found)?;
-        if is_of_first && may_be_instance(path) && found[before..].iter().any(|(aof, _)| aof != path) {
+        search(path, depth - 1, target, found)?;
+        let is_foreign = |aof: &PathBuf| aof != path && read_members(aof).is_disjoint(target);
+        if is_of_first && may_be_instance(path) && found[before..].iter().any(|(aof, _)| is_foreign(aof)) {
             found.truncate(before);
             warn(format!("{} is left out, because it has the data of another instance.", path.display()));
         }
@@ -161,12 +168,12 @@ fn read_members(directory: &Path) -> BTreeSet<String> {
 }
 
 impl Node {
-    /// Returns the nodes whose AOFs are at or below these paths. Fails if a path has none.
-    pub fn find_all(from: &[PathBuf]) -> Result<Vec<Node>, Box<dyn Error>> {
+    /// Returns the nodes whose AOFs are at or below these paths. `target` has the node ids of the target. Fails if a path has no AOF.
+    pub fn find_all(from: &[PathBuf], target: &BTreeSet<String>) -> Result<Vec<Node>, Box<dyn Error>> {
         let mut found = Vec::new();
         for path in from {
             let before = found.len();
-            search(path, DEPTH, &mut found)?;
+            search(path, DEPTH, target, &mut found)?;
             if found.len() == before {
                 return Err(failed(
                     path,

@@ -107,12 +107,12 @@ pub fn before_flush(timelines: &[Timeline], meant: &Flush) -> Result<Plan, Doubt
 }
 
 /// Returns the choice of all keys that the only node had before a flush without a time.
-pub fn before_untimed(flush: &Flush) -> Choice {
+pub fn before_untimed(flush: &Flush, is_cluster: bool) -> Choice {
     Choice {
         node: 0,
         place: flush.place,
         proof: Proof::Served,
-        is_cluster: false,
+        is_cluster,
         slots: SlotSet::full(),
         importing: SlotSet::new(),
         flush: Some(flush.db),

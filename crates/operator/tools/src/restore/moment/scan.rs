@@ -73,13 +73,17 @@ fn scan_file(
                     timeline.handle_commands(!bytes.is_empty(), offset);
                     if timeline.wants_flushes() {
                         bytes.clone_into(&mut units);
+                        // The only shard of a cluster logs the removal of its indexes in front of the flush that causes it.
+                        let mut removals = None;
                         splitter.each(&units, reader.piece_offset(), |at, args| {
                             db = offline::selected(args)
                                 .map_or(db, |db| u16::try_from(db).unwrap_or(u16::MAX));
                             let is = |name: &[u8]| args.get(0).eq_ignore_ascii_case(name);
                             if is(b"flushall") || is(b"flushdb") {
-                                timeline.handle_flush(is(b"flushdb").then_some(db), Place { at, ..start });
+                                let place = Place { at: removals.unwrap_or(at), ..start };
+                                timeline.handle_flush(is(b"flushdb").then_some(db), place);
                             }
+                            removals = is(b"ft.dropindex").then(|| removals.unwrap_or(at));
                             Ok(())
                         })?;
                     }
