@@ -458,7 +458,9 @@ fn replicas_that_log_in_as_default_keep_their_password() {
     run(&source, "CONFIG SET timeout 7000 requirepass theirs");
     let mut mirror = service(&from, &to, &[]).following();
     mirror.until("the settings follow", |_| {
-        say(client, "CONFIG GET timeout").contains("7000").then_some(()).ok_or(String::new())
+        (client.call(&args("CONFIG GET timeout")).items()[1].text() == "7000")
+            .then_some(())
+            .ok_or(String::new())
     });
     client.call(&args("AUTH ours")).ok();
     assert!(mirror.notes().contains("log in as `default`"), "{}", mirror.notes());
