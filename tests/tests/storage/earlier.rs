@@ -369,7 +369,7 @@ fn the_last_flush_of_the_chosen_database_is_undone_also_without_times() {
 fn the_largest_key_needs_room_for_its_copies() {
     let (server, target) = (timed().start(), ours(&[]));
     send(&server, &["SETRANGE large 20000000 x", "SET small 1", "FLUSHALL"]);
-    let options = ["--before-flush", "--max-memory", "75mb"];
+    let options = ["--before-flush", "--max-memory", "55mb"];
     assert_refused(&[server.dir()], &target, &options, "--max-memory");
     restored(&[server.dir()], &target, &[&options[..], &["--match", "small"]].concat());
     assert_eq!(keys(&target, 0), ["small"]);
