@@ -9,6 +9,7 @@ import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 import redis
 from hosts import Host, make_hosts
@@ -78,11 +79,9 @@ def mistakes_are_undone(host: Host, folder: Path, application: redis.Redis) -> N
         restore.result()
     assert application.mget(f"key:{number}" for number in range(1000)) == [b"%d" % number for number in range(1000)]
 
-    carts = redis.Redis(
-        connection_pool=redis.ConnectionPool(
-            application.connection_pool.connection_class, **application.connection_pool.connection_kwargs | {"db": 5}
-        )
-    )
+    pool = application.connection_pool
+    options: dict[str, Any] = pool.connection_kwargs | {"db": 5}
+    carts = redis.Redis(connection_pool=redis.ConnectionPool(pool.connection_class, **options))
     carts.mset({"cart:1": "good", "session:1": "open"})
     moment = int(time.time()) + 1
     until("the next second has passed", lambda: time.time() < moment + 1)
