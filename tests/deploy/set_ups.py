@@ -79,9 +79,9 @@ def mistakes_are_undone(host: Host, folder: Path, application: redis.Redis) -> N
         restore.result()
     assert application.mget(f"key:{number}" for number in range(1000)) == [b"%d" % number for number in range(1000)]
 
-    pool = application.connection_pool
-    options: dict[str, Any] = pool.connection_kwargs | {"db": 5}
-    carts = redis.Redis(connection_pool=redis.ConnectionPool(pool.connection_class, **options))
+    connections = application.connection_pool
+    options: dict[str, Any] = connections.connection_kwargs | {"db": 5}
+    carts = redis.Redis(connection_pool=redis.ConnectionPool(connections.connection_class, **options))
     carts.mset({"cart:1": "good", "session:1": "open"})
     moment = int(time.time()) + 1
     until("the next second has passed", lambda: time.time() < moment + 1)
