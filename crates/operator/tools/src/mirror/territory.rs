@@ -1,6 +1,6 @@
 //! Which keys of the target belong to a mirror: those that its filter takes. So several mirrors can share a target.
 //!
-//! 1. The name of a mirror's [marker](super::marker) depends only on these keys. All markers are in one slot of database 0.
+//! 1. The name of a mirror's [marker] depends only on these keys. All markers are in one slot of database 0.
 //! 2. No mirror lists, copies or deletes a marker as if it were data.
 //! 3. A mirror does not begin beside one whose keys may be its own, because each would delete the other's.
 //! 4. Nor does it begin while another mirror carries such keys the other way, because each write would go round for ever.
