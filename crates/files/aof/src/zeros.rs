@@ -2,6 +2,9 @@
 //!
 //! The lost part of a sector ends with the sector or with the file. It begins with the sector, or where the file had ended
 //! when that sector was written last. Only the second is possible for the sector in which the damage begins.
+//!
+//! A failed fsync loses sectors in the same way, and appends go on until its result is known. So the lost part may also end
+//! where the file had ended then. The next append begins there, with `#`.
 
 /// The smallest unit in which a disk writes, bytes.
 const SECTOR: u64 = 512;
@@ -25,9 +28,12 @@ impl Zeros {
     pub fn feed(&mut self, mut bytes: &[u8]) {
         while self.first.is_none() && !bytes.is_empty() {
             let (part, rest) = bytes.split_at(bytes.len().min((SECTOR - self.at % SECTOR) as usize));
-            self.since = self.since.filter(|_| part.iter().all(|&byte| byte == 0));
+            if let Some(zeros) = part.iter().position(|&byte| byte != 0) {
+                let end = self.at + zeros as u64;
+                self.first = self.since.take().filter(|&since| since < end && part[zeros] == b'#');
+            }
             self.at += part.len() as u64;
-            if self.at.is_multiple_of(SECTOR) {
+            if self.first.is_none() && self.at.is_multiple_of(SECTOR) {
                 self.first = self.since.replace(self.at);
             }
             bytes = rest;
@@ -61,5 +67,19 @@ mod tests {
         assert_eq!(first(100, 100..511), None);
         assert_eq!(first(100, 101..1_023), None);
         assert_eq!(first(100, 0..0), None);
+    }
+
+    #[test]
+    fn zeros_count_if_an_append_follows_them() {
+        let first = |zeros: std::ops::Range<usize>| {
+            let mut file = [1; 2_000];
+            file[zeros.end] = b'#';
+            file[zeros].fill(0);
+            let mut search = Zeros::new(100);
+            file[100..].chunks(77).for_each(|chunk| search.feed(chunk));
+            search.finish()
+        };
+        assert_eq!([first(100..300), first(100..177), first(512..600)], [Some(100), Some(100), Some(512)]);
+        assert_eq!([first(101..300), first(100..100), first(512..512)], [None; 3]);
     }
 }
