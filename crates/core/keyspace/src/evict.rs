@@ -139,9 +139,9 @@ impl Victims {
 fn rank(candidates: &mut Vec<Candidate>, worth: Worth) -> Option<u64> {
     let share = if worth == Worth::Hits { ADAPTIVE_SHARE } else { SHARE };
     let last = candidates.len().div_ceil(share).checked_sub(1)?;
-    candidates.select_nth_unstable_by_key(last, |candidate| Reverse(candidate.merit));
+    candidates.select_nth_unstable_by_key(last, |candidate| Reverse((candidate.merit, candidate.lot)));
     candidates.truncate(last + 1);
-    candidates.sort_unstable_by_key(|candidate| Reverse(candidate.merit));
+    candidates.sort_unstable_by_key(|candidate| Reverse((candidate.merit, candidate.lot)));
     Some(candidates[last.min(LEADING - 1)].merit)
 }
 
@@ -188,7 +188,7 @@ impl Keyspace {
             };
             evicted.merit = Some(best);
             let bar = victims.bar(best, now_ms).max(demand.bar);
-            for Candidate { merit, db, record } in sample.candidates.drain(..) {
+            for Candidate { merit, db, record, .. } in sample.candidates.drain(..) {
                 if merit < bar || used - self.own_memory() + beside >= demand.bytes + spare {
                     break;
                 }

@@ -32,6 +32,8 @@ const RUN: usize = 16;
 pub(super) struct Candidate {
     /// How good it is that the key goes: the largest first.
     pub merit: u64,
+    /// Decides between equal merits. Otherwise their order in the sample would, which is that of the slots.
+    pub lot: u32,
     pub db: u16,
     pub record: Record,
 }
@@ -127,6 +129,11 @@ impl Sample {
         } else if searches {
             steps += self.search.go_on(keys, victims, (now_ms, all), home, &mut self.candidates);
         }
+        let mut lot = (random >> 32) as u32;
+        for candidate in &mut self.candidates {
+            lot = lot.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+            candidate.lot = lot;
+        }
         let candidates = self.candidates.iter_mut();
         match keys.adaptive.as_deref_mut().filter(|_| victims.worth == Worth::Hits) {
             Some(adaptive) => candidates.for_each(|it| it.merit = adaptive.judge(it.record)),
@@ -186,7 +193,7 @@ impl Sample {
             table.visit_some(random, count.min(most), |record| {
                 steps += 1;
                 record.prefetch();
-                candidates.push(Candidate { merit: 0, db, record });
+                candidates.push(Candidate { merit: 0, lot: 0, db, record });
                 if candidates.len() - known == KEYS {
                     known = sift(candidates, known, victims);
                 }

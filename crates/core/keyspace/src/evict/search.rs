@@ -102,7 +102,7 @@ impl Search {
             }
             _ => table.visit_segment(self.prefix, |record| {
                 record.prefetch();
-                candidates.push(Candidate { merit: 0, db, record });
+                candidates.push(Candidate { merit: 0, lot: 0, db, record });
             }),
         };
         (self.slot, self.prefix) = next.map_or((self.slot + 1, 0), |prefix| (self.slot, prefix));

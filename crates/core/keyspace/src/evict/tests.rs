@@ -66,6 +66,20 @@ fn what_was_used_long_ago_goes_first() {
 }
 
 #[test]
+#[cfg_attr(miri, ignore = "needs many keys")]
+fn keys_that_were_used_in_the_same_second_go_from_all_slots_alike() {
+    let mut keys = keyspace();
+    (0..KEYS).for_each(|number| insert(&mut keys, 0, number, None, AccessClock::lru(NOW_MS)));
+    let gone = evict(&mut keys, Victims { worth: Worth::Recency, only_volatile: false }, 5);
+    let mut by_eighth = [0; 8];
+    gone.iter().for_each(|&number| by_eighth[keys.locate(&name(number)).slot.index() / 2048] += 1);
+    assert!(
+        by_eighth.iter().all(|&count| count > gone.len() / 10 && count < gone.len() / 6),
+        "{by_eighth:?}"
+    );
+}
+
+#[test]
 fn what_is_rarely_used_goes_first() {
     let mut keys = keyspace();
     for number in 0..KEYS {
