@@ -288,6 +288,12 @@ impl Feeder {
         self.needs().map_or(0, |next| (history.offset() + 1).saturating_sub(next))
     }
 
+    /// Returns how much memory these bytes take.
+    fn pending_memory(&self, history: &History) -> u64 {
+        let saved = history.backlog().zip(self.needs()).map_or(0, |(backlog, next)| backlog.saved_from(next));
+        self.pending(history) - saved
+    }
+
     /// Returns how far the replica is, unless it still receives or loads a snapshot.
     pub fn lag(&self, history: &History) -> Option<Lag> {
         let gets_stream = self.stage == ReplicaStage::Online && !self.awaits_ack;
@@ -297,7 +303,7 @@ impl Feeder {
     /// Returns whether too many bytes wait for the replica, or many for too long. `queued` bytes wait besides the
     /// stream.
     pub fn is_too_slow(&mut self, history: &History, queued: u64, limit: OutputLimit, now_ms: u64) -> bool {
-        let pending = self.pending(history) + queued;
+        let pending = self.pending_memory(history) + queued;
         let reaches = |limit: u64| in_force(limit, history).is_some_and(|limit| pending >= limit);
         if !reaches(limit.soft) {
             self.above_soft_since_ms = None;
@@ -312,7 +318,7 @@ impl Feeder {
     pub fn is_snapshot_urgent(&self, history: &History, limit: OutputLimit) -> bool {
         let marks = [in_force(limit.soft, history), in_force(limit.hard, history).map(|hard| hard / 4)];
         self.stage == ReplicaStage::Snapshot
-            && marks.into_iter().flatten().any(|mark| self.pending(history) >= mark)
+            && marks.into_iter().flatten().any(|mark| self.pending_memory(history) >= mark)
     }
 }
 

@@ -174,6 +174,13 @@ impl History {
         }
     }
 
+    /// Compresses some of the bytes that are kept beyond the backlog's size and so many more.
+    pub fn compress_some(&mut self, beyond: u64) {
+        if let Some(backlog) = &mut self.backlog {
+            backlog.compress_some(backlog.size().saturating_add(beyond));
+        }
+    }
+
     /// Applies another `repl-backlog-size`.
     pub fn resize(&mut self, size: u64) {
         if let Some(backlog) = &mut self.backlog {

@@ -39,6 +39,8 @@ pub struct ReplicationFacts {
     pub offset: u64,
     /// The first byte of the stream in the backlog, and how many bytes it has; `None` without a backlog.
     pub backlog: Option<(u64, u64)>,
+    /// The memory that these bytes take.
+    pub backlog_memory: u64,
     /// The progress of FAILOVER.
     pub failover: FailoverState,
     /// How many commands of the primary's stream failed here.

@@ -64,7 +64,7 @@ impl Figures {
     pub fn new(totals: &Totals, facts: &CoreFacts, config: &Config) -> Figures {
         let used = bytes(totals.used_memory);
         let replication = &facts.replication;
-        let stream = replication.backlog.map_or(0, |(_, length)| length);
+        let stream = replication.backlog_memory;
         // A slow replica keeps more of the stream than the backlog has to hold.
         let excess = match replication.replicas.is_empty() {
             true => 0,
@@ -151,7 +151,7 @@ mod tests {
         let size = config.number(Id::ReplBacklogSize) as u64;
         let mut facts = CoreFacts::default();
         let replication = Arc::make_mut(&mut facts.replication);
-        (replication.backlog, replication.queued) = (Some((1, size + 500)), 20);
+        (replication.backlog_memory, replication.queued) = (size + 500, 20);
         let of = |facts: &CoreFacts| {
             let figures = Figures::new(&Totals::default(), facts, &config);
             (figures.backlog, figures.replicas)

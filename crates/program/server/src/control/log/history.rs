@@ -64,6 +64,11 @@ impl Log {
         self.history_mut().trim(needed);
     }
 
+    /// Compresses some of what is kept for replicas that are so many bytes behind the backlog.
+    pub fn compress_some(&self, beyond: u64) {
+        self.history_mut().compress_some(beyond);
+    }
+
     /// Begins a history of this node's own, with a backlog. The caller begins the log.
     pub fn begin_history(&self) {
         self.history_mut().begin(new_id(), self.backlog_size());

@@ -33,6 +33,8 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
+/// So many bytes may wait for a replica beyond the backlog before `value-compression` applies to them.
+const UNCOMPRESSED_LAG: u64 = 8 << 20;
 /// Most bytes of the stream that are sent at once.
 const PIECE: usize = 256 << 10;
 
@@ -230,11 +232,16 @@ impl Replication {
         self.log.is_kept() && self.log.stream().hold == Hold::No
     }
 
-    /// Removes the part of the history that no replica needs and that is more than the backlog has to hold.
+    /// Removes the part of the history that no replica needs and that is more than the backlog has to hold. Compresses what waits for long.
     fn trim(&self) {
         let needed =
             self.downstream.borrow().replicas.values().filter_map(|replica| replica.feeder.needs()).min();
         self.log.trim(needed.unwrap_or(u64::MAX));
+        match self.env.config() {
+            config if config.compress_everything() => self.log.compress_some(0),
+            config if config.value_compression() => self.log.compress_some(UNCOMPRESSED_LAG),
+            _ => {}
+        }
     }
 
     /// Takes the connection of a replica from its core. If the history has what the replica lacks, continues with the

@@ -214,6 +214,7 @@ impl Replication {
             former: history.former(),
             offset: history.offset(),
             backlog: history.backlog().map(|backlog| (backlog.first(), backlog.len())),
+            backlog_memory: history.backlog().map_or(0, |backlog| backlog.memory()),
             failover: up.failover,
             stream_commands_failed: up.commands_failed,
             stream_commands_unknown: up.commands_unknown,
