@@ -3,7 +3,7 @@
 use ringslot_tests::client::Client;
 use ringslot_tests::mirror::Mirror;
 use ringslot_tests::nodes::{my_id, own_all_slots};
-use ringslot_tests::process::peak_resident_bytes;
+use ringslot_tests::process::{freeze, peak_resident_bytes, thaw};
 use ringslot_tests::replicas::{count, follow, info, wait_in_sync};
 use ringslot_tests::reply::Value;
 use ringslot_tests::server::{Server, Setup, TempDir};
@@ -14,6 +14,7 @@ use workloads::realistic::{Command, DataSet};
 const PATIENCE: Duration = Duration::from_secs(240);
 const MIB: u64 = 1 << 20;
 const LIMIT: u64 = 64 * MIB;
+const PAGE: usize = 200_000;
 
 fn node() -> Setup {
     Setup::subject(4)
@@ -247,4 +248,74 @@ fn list_compress_depth_works_by_itself() {
     for job in jobs.iter().filter(|job| job[1] == key) {
         assert_eq!(client.call(&[&b"RPOP"[..], key]).bytes(), job[2]);
     }
+}
+
+/// Returns a full cache of pages of 200 KB, all compressed, and the number of its pages.
+fn cache_of_pages() -> (Server, usize) {
+    let server = node().start();
+    let mut client = client_of(&server);
+    let text: Vec<u8> = data("html").items(1).flatten().take(2000).flat_map(|set| set[2].clone()).collect();
+    let set = |page: usize| {
+        let from = page * 7919 % (text.len() - PAGE);
+        vec![b"SET".to_vec(), format!("page:{page}").into(), text[from..from + PAGE].to_vec()]
+    };
+    let pages = (0..).take_while(|&page| !client.call(&set(page)).is_error()).count();
+    client.call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]).ok();
+    assert!(pages * PAGE > 2 * LIMIT as usize, "{pages} pages");
+    (server, pages)
+}
+
+#[test]
+fn clients_that_read_large_values_slowly_get_them_by_reference() {
+    let (server, pages) = cache_of_pages();
+    let (mut readers, gets): (Vec<Client>, usize) = ((0..60).map(|_| client_of(&server)).collect(), 100);
+    for (number, reader) in readers.iter_mut().enumerate() {
+        let page = |get: usize| format!("page:{}", pages - 1 - (number * 7 + get) % 200);
+        (0..gets).for_each(|get| reader.send(&["GET", &page(get)]).expect("the node reads"));
+    }
+    for _ in 0..gets {
+        for reader in &mut readers {
+            let reply = reader.read_bytes().expect("the client is served");
+            assert!(reply.len() > PAGE || reply == b"$-1\r\n");
+        }
+    }
+    let peak = peak_resident_bytes(server.pid());
+    assert!(peak < 2 * LIMIT + 50 * MIB, "{} MiB", peak / MIB);
+    assert_eq!(count(&mut client_of(&server), "stats", "evicted_clients"), 0);
+}
+
+#[test]
+fn values_that_are_read_in_parts_become_uncompressed_in_a_full_cache() {
+    let (server, pages) = cache_of_pages();
+    let (mut client, key) = (client_of(&server), format!("page:{}", pages - 1));
+    let usage = |client: &mut Client| client.call(&["MEMORY", "USAGE", &key]).integer() as usize;
+    assert!(usage(&mut client) < PAGE / 2);
+    client.pipeline(&vec![vec!["GETBIT", &key, "7"]; 3]);
+    assert!(usage(&mut client) >= PAGE);
+    wait::until_ok("it is compressed again", PATIENCE, || match usage(&mut client) {
+        bytes if bytes < PAGE / 2 => Ok(()),
+        bytes => Err(format!("it takes {bytes} bytes")),
+    });
+}
+
+#[test]
+fn a_node_without_victims_compresses_all_that_it_can_before_it_refuses_writes() {
+    let server = node().with("maxmemory-policy", "volatile-lru").start();
+    assert!(!send(&mut client_of(&server), data("celery").items(1).flatten()));
+    let stored = memory(&server, "compressed_stored_bytes");
+    assert!(stored > LIMIT / 10 * 9, "{stored} bytes are compressed");
+}
+
+#[test]
+fn the_writes_that_wait_for_a_replica_count_in_their_compressed_size() {
+    let primary = node().with("client-output-buffer-limit", "replica 40mb 0 0").start();
+    let (replica, mut client) = (node().start(), client_of(&primary));
+    follow(&mut client_of(&replica), primary.port());
+    wait_in_sync(&mut client, &mut client_of(&replica));
+    freeze(replica.pid());
+    assert!(send(&mut client, data("api").commands(1, 64 << 20)));
+    thaw(replica.pid());
+    wait_in_sync(&mut client, &mut client_of(&replica));
+    assert_eq!(["sync_full", "sync_partial_ok"].map(|field| count(&mut client, "stats", field)), [1, 0]);
+    assert_holds(&replica, &client.call(&["DEBUG", "DIGEST"]).text());
 }

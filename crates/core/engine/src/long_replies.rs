@@ -22,7 +22,7 @@ use commands::{Command, Later, Run};
 use resp::{Args, Mark, Reply};
 use state::clients::Session;
 use state::error::CommandError;
-use state::flow::budget::{Balance, Overdrawn, SMALL};
+use state::flow::budget::{Balance, Overdrawn, SMALL, Use};
 
 /// A reply that shows each of its values once is at most so many times as long as they are in memory.
 const EXPANSION: usize = 16;
@@ -31,6 +31,8 @@ const EXPANSION_IN_PARTS: usize = 4;
 /// Short replies add up. So behind this many bytes of a transaction's replies, only those up to [`TINY`] bytes count as short.
 const MANY: usize = 1 << 20;
 const TINY: usize = 256;
+/// Unread replies pile up if those of all clients have more bytes.
+const PILE: i64 = 8 << 20;
 
 /// Returns whether a reply of so many `bytes` is long, behind so many bytes `before` it in a transaction.
 #[inline]
@@ -112,6 +114,9 @@ impl Engine {
         }
         let (budget, short) = (&self.facts.node.budget, self.facts.node.scale.of(SMALL));
         budget.handle_replaced(self.keyspace.take_orphaned());
+        if self.keyspace.has_compression() {
+            self.keyspace.set_replies_pile_up(budget.held(Use::Replies) + budget.held(Use::Shared) > PILE);
+        }
         let balance = budget.balance();
         self.reply_room.first_try = balance.longest_reply(self.free_memory.active_cores).max(short);
         (self.reply_room.short, self.reply_room.most) = (short, balance.most() as usize);

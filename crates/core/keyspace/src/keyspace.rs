@@ -543,7 +543,7 @@ impl Keyspace {
         offset: usize,
         bytes: &[u8],
     ) -> usize {
-        let record = self.make_uncompressed(db, key.place, record);
+        let record = self.open_string(db, key.place, record);
         let string = record.entry().string();
         let (old, end) = (string.bytes.len(), offset + bytes.len());
         let len = old.max(end);

@@ -146,7 +146,7 @@ impl<'a> Draft<'a> {
         self.tag.is_some_and(|tag| tag.state == State::Compressed)
     }
 
-    fn value_type(&self) -> ValueType {
+    pub(crate) fn value_type(&self) -> ValueType {
         match &self.value {
             NewValue::Copy(..) | NewValue::Shared(..) => ValueType::String,
             NewValue::Compact(value_type, ..) => *value_type,

@@ -5,6 +5,7 @@
 //! and notified. Where a key must not expire by itself (on a replica, while clients are paused), it is hidden
 //! but stays. While a log is being read it is shown as any other key.
 
+use crate::compress::Purpose;
 use crate::edit::{Edit, WrongType};
 use crate::entry::Entry;
 use crate::keyspace::{ExpiredKey, Keyspace};
@@ -143,7 +144,7 @@ impl<'k> View<'k> {
             return None;
         };
         self.keyspace.stats.hits += 1;
-        self.touch(record);
+        let record = self.touch(key, record, Purpose::Read);
         if self.access.touch == Touch::Adaptive {
             self.keyspace.note_read(self.db, key.place, self.now_ms, Some(record));
         }
@@ -167,8 +168,8 @@ impl<'k> View<'k> {
 
     /// Reads a key that is about to be changed: updates the access clock, but counts no hit or miss.
     pub fn find_for_write(&mut self, key: &Key<'_>) -> Option<Entry<'_>> {
-        let record = self.live(key)?;
-        self.touch(record);
+        let found = self.live(key)?;
+        let record = self.touch(key, found, Purpose::Write);
         Some(self.keyspace.entry(record))
     }
 
@@ -177,10 +178,7 @@ impl<'k> View<'k> {
     #[inline(always)]
     pub fn open<'a>(&'a mut self, key: &Key<'a>) -> Spot<'a> {
         self.keyspace.compress_within_command();
-        let record = self.live(key);
-        if let Some(record) = record {
-            self.touch(record);
-        }
+        let record = self.live(key).map(|record| self.touch(key, record, Purpose::Write));
         let clock = match (self.access.touch, record) {
             (Touch::Lru | Touch::Lrm | Touch::No, _) => AccessClock::lru(self.now_ms),
             // A key keeps its frequency when its value changes.
@@ -278,6 +276,7 @@ impl<'k> View<'k> {
     /// Removes a key and returns its value, expiry and clock (RENAME, MOVE, GETDEL).
     pub fn take(&mut self, key: &Key<'_>) -> Option<OwnedRecord> {
         self.keyspace.note_stored(self.db, key.place, None);
+        self.keyspace.note_taken();
         let record = self.live(key)?;
         Some(self.keyspace.take_record(self.db, key.place, record))
     }
@@ -312,10 +311,11 @@ impl<'k> View<'k> {
         }
     }
 
+    /// Notes the use of a record. Returns the record that has its value from now on.
     #[inline]
-    fn touch(&mut self, record: Record) {
+    fn touch(&mut self, key: &Key<'_>, mut record: Record, purpose: Purpose) -> Record {
         if record.is_tagged() {
-            self.keyspace.note_tagged_use(record, !matches!(self.access.touch, Touch::No | Touch::NoLfu));
+            record = self.keyspace.note_tagged_use(self.db, key.place, record, purpose);
         }
         match self.access.touch {
             Touch::No | Touch::NoLfu | Touch::Lrm => {}
@@ -327,5 +327,6 @@ impl<'k> View<'k> {
                 record.set_clock(clock);
             }
         }
+        record
     }
 }

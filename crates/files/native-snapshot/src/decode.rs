@@ -127,7 +127,7 @@ impl Decoder {
                     ArchivedKind::Element if !bytes.is_empty() => list.push_unpacked_node(bytes.to_vec()),
                     _ => return Err(Corrupt::Columns),
                 }
-                if limits.compresses_lists {
+                if limits.compresses_lists && list.memory() > limits.uncompressed_bytes {
                     list.compress_loaded();
                 }
                 *left -= 1;

@@ -82,7 +82,7 @@ impl StreamDecoder {
                 if !self.stream.restore_node(master, bytes.to_vec()) {
                     return wrong("a node's entries are broken, or it is there twice");
                 }
-                if limits.compresses_streams {
+                if limits.compresses_streams && self.stream.memory() > limits.uncompressed_bytes {
                     self.stream.compress_loaded();
                 }
                 Next::Node { left: left - 1 }

@@ -113,7 +113,7 @@ impl Decoder {
                     kind::LIST_ZIPLISTS => list.push_packed_node(from_ziplist(&input.string()?)?),
                     _ => node(input, list)?,
                 }
-                if limits.compresses_lists {
+                if limits.compresses_lists && list.memory() > limits.uncompressed_bytes {
                     list.compress_loaded();
                 }
                 *left -= 1;

@@ -76,7 +76,7 @@ impl StreamDecoder {
                 if !self.stream.restore_node(StreamId::from_bytes(master), bytes) {
                     return Err(Corrupt::Stream("a node's entries are broken, or it is there twice"));
                 }
-                if limits.compresses_streams {
+                if limits.compresses_streams && self.stream.memory() > limits.uncompressed_bytes {
                     self.stream.compress_loaded();
                 }
                 Next::Node(*left - 1)

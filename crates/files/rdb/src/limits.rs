@@ -27,6 +27,8 @@ pub struct Limits {
     pub compresses_lists: bool,
     /// The same for streams.
     pub compresses_streams: bool,
+    /// So many bytes of such a value stay uncompressed all the same.
+    pub uncompressed_bytes: usize,
 }
 
 impl Limits {
@@ -41,6 +43,7 @@ impl Limits {
             checksum_is_optional: false,
             compresses_lists: false,
             compresses_streams: false,
+            uncompressed_bytes: 0,
         }
     }
 }

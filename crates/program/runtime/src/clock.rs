@@ -55,6 +55,12 @@ pub fn boot_us() -> u64 {
     }
 }
 
+/// Returns the CPU time of the calling thread on the real machine, in nanoseconds. This takes a system call.
+pub fn thread_cpu_ns() -> u64 {
+    let at = clock_gettime(ClockId::ThreadCPUTime);
+    at.tv_sec as u64 * 1_000_000_000 + at.tv_nsec as u64
+}
+
 /// Reads a clock of the real machine, in microseconds.
 pub(crate) fn read_us(clock: ClockId) -> u64 {
     let at = clock_gettime(clock);

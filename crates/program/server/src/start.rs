@@ -97,7 +97,7 @@ fn run(
     let loops = loops(&config, &facts, processors.to_pin(cores), &addresses)?;
     let bells: Vec<Bell> = loops.iter().map(LoopConfig::bell).collect();
     runtime::memory::give_back_aside()?;
-    compression::measure_with(|| runtime::clock::mono_us() * 1000);
+    compression::measure_with(runtime::clock::thread_cpu_ns);
     match temporary::remove_old(&config) {
         Ok(0) => {}
         Ok(removed) => tracing::info!("Removed {removed} incomplete files that a killed node has left"),

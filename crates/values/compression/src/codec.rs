@@ -47,10 +47,10 @@ fn decompressing() -> DCtx<'static> {
 /// How hard the codec tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effort {
-    /// For what clients have written.
+    /// The usual one.
     #[default]
     Quick,
-    /// For copies, as from a file. They get a little smaller, so they fit although their dictionary is another one. For some
+    /// For copies, as from a file, that do not fit because their dictionary is another one. They get a little smaller. For some
     /// values the higher level is the worse one, so both are tried.
     Thorough,
 }
@@ -69,13 +69,14 @@ impl Effort {
             Effort::Quick => 4,
             Effort::Thorough => 10,
         };
-        500 + for_a_byte * len as u64
+        1_500 + for_a_byte * len as u64
     }
 }
 
 /// Returns about how many nanoseconds it takes to decompress to so many bytes.
+#[inline]
 pub fn decompression_ns(len: usize) -> u64 {
-    300 + len as u64 * 3 / 2
+    600 + len as u64 * 3 / 2
 }
 
 /// Compresses one value after the other, and learns from its failures.
@@ -113,9 +114,9 @@ impl Compressor {
         if is_doubted && self.doubts > DOUBTS && !self.doubts.is_multiple_of(PROBED) {
             return false;
         }
-        self.cost_ns += effort.ns(uncompressed.len());
-        let before = into.len();
-        let len = measured(|| append_shortest(uncompressed, dictionary, effort, into));
+        let (before, cost_ns) = (into.len(), effort.ns(uncompressed.len()));
+        self.cost_ns += cost_ns;
+        let len = measured(cost_ns, || append_shortest(uncompressed, dictionary, effort, into));
         let has_shrunk = self.is_forced || len + BESIDE <= uncompressed.len() - uncompressed.len() / 8;
         if !has_shrunk {
             into.truncate(before);
@@ -171,7 +172,7 @@ pub(crate) fn append_frame(
 pub fn decompress(frame: &[u8], dictionary: Option<&Dictionary>, len: usize, into: &mut Vec<u8>) {
     into.clear();
     into.reserve_exact(len);
-    let result = measured(|| {
+    let result = measured(decompression_ns(len), || {
         DECOMPRESSING.with_borrow_mut(|context| match dictionary {
             Some(dictionary) => context.decompress_using_ddict(into, frame, dictionary.for_decompression()),
             None => context.decompress(into, frame),

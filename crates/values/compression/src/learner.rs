@@ -31,6 +31,8 @@ const GAIN: usize = 32;
 const LEAST_NEW: u64 = 256 << 10;
 /// The wait after an attempt doubles so often.
 const MOST_MISSES: u32 = 6;
+/// About how long a training takes.
+const TRAINING_NS: u64 = 100_000_000;
 const STALE_AFTER_MS: u64 = 24 * 3_600_000;
 
 /// Mixes the bits of a number (splitmix64).
@@ -38,6 +40,17 @@ pub(crate) fn mix(number: u64) -> u64 {
     let mixed = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     mixed ^ mixed >> 31
+}
+
+/// How soon a node needs a dictionary for new data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    /// It can wait after attempts that have gained nothing.
+    Usual,
+    /// It is short of memory.
+    Pressing,
+    /// It is loading, and tries again each time that its data has doubled.
+    Loading,
 }
 
 /// The samples so far, each with the number that its key has drawn.
@@ -146,13 +159,14 @@ impl Learner {
         self.is_busy.store(false, Ordering::Release);
     }
 
-    /// Begins an attempt if one is due. The node has these `slices`. An attempt that `is_urgent` does not wait after misses.
-    pub fn begin_if_due(&self, now_ms: u64, slices: u64, is_urgent: bool) {
+    /// Begins an attempt if one is due. The node has these `slices`.
+    pub fn begin_if_due(&self, now_ms: u64, slices: u64, urgency: Urgency) {
         let mut state = self.state();
         state.is_stale |=
             self.shelf.current() != DictionaryId::NONE && now_ms.abs_diff(state.adopted_ms) > STALE_AFTER_MS;
-        let has_waited = is_urgent || now_ms.abs_diff(state.begun_ms) >= 1000 << state.misses;
-        let has_changed = self.new.load(Ordering::Relaxed) >= (state.passed / 8).max(LEAST_NEW);
+        let has_waited = urgency != Urgency::Usual || now_ms.abs_diff(state.begun_ms) >= 1000 << state.misses;
+        let enough = if urgency == Urgency::Loading { state.passed } else { state.passed / 8 };
+        let has_changed = self.new.load(Ordering::Relaxed) >= enough.max(LEAST_NEW);
         let is_asked = self.is_asked.load(Ordering::Acquire);
         if self.is_busy() || !(is_asked || has_waited && (has_changed || state.is_stale)) {
             return;
@@ -263,7 +277,7 @@ impl Training {
     pub fn run(mut self) {
         self.pool.samples.sort_unstable_by_key(|(draw, _)| *draw);
         self.pool.samples.dedup_by_key(|(draw, _)| *draw);
-        let (new, is_better) = measured(|| self.make());
+        let (new, is_better) = measured(TRAINING_NS, || self.make());
         let mut state = self.learner.state();
         if state.attempt != self.attempt {
             return;
@@ -329,7 +343,7 @@ mod tests {
 
     /// Lets two cores sample 3,000 values, if an attempt is due.
     fn sample(learner: &Arc<Learner>, now_ms: u64, value: fn(u64) -> Vec<u8>) -> Option<Training> {
-        learner.begin_if_due(now_ms, 0b11, false);
+        learner.begin_if_due(now_ms, 0b11, Urgency::Usual);
         let mut trainings = [0b01, 0b10].into_iter().filter_map(|slices| {
             let sampling = learner.begin_round(slices)?;
             for key in (0..1500).map(|at| 2 * at + slices) {
@@ -376,7 +390,7 @@ mod tests {
     fn samples_are_bounded_and_come_from_the_whole_round() {
         let learner = Arc::<Learner>::default();
         learner.ask();
-        learner.begin_if_due(0, 1, false);
+        learner.begin_if_due(0, 1, Urgency::Usual);
         let sampling = learner.begin_round(1).expect("it was asked for");
         for key in 0..20_000 {
             if let Some(draw) = learner.draw(&sampling, key) {

@@ -5,27 +5,33 @@
 //!     shelf      the dictionaries that values refer to, by a number of four bits
 //!     learner    when a new dictionary is due, and the samples for it
 //!     train      makes a dictionary from samples, without what only few of them have
-//!     policy     what becomes of a value: by its heat, and by the room that the node has
-//!     pace       how much time the background work gets
+//!     policy     what becomes of a value, by the next three
+//!     heat       what the value has lately cost
+//!     room       how much memory the node has left
+//!     budget     how much time the core has left
 //! ```
 //!
 //! Nothing here is ever saved or sent, so there is no format to keep. Not here: records and the walk over them (`keyspace`),
 //! and the nodes of lists and streams (`datatypes`).
 
+mod budget;
 mod codec;
+mod heat;
 mod learner;
-mod pace;
 mod policy;
+mod room;
 mod shelf;
 mod time;
 mod train;
 
+pub use budget::Budget;
 pub use codec::{Compressor, Effort, LONGEST, SHORTEST, decompress, decompression_ns};
-pub use learner::{Learner, Sampling, Training};
-pub use pace::Pace;
-pub use policy::{Heat, Policy, Room, Seen, Settings, State, Verdict};
+pub use heat::Heat;
+pub use learner::{Learner, Sampling, Training, Urgency};
+pub use policy::{Policy, Seen, Settings, State, Verdict};
+pub use room::{AtLimit, Room};
 pub use shelf::{Dictionary, DictionaryId, Shelf};
-pub use time::{measure_with, spent_ns};
+pub use time::{estimated_ns, measure_with, spent_ns};
 
 /// Sums over compressed values, or parts of values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -2,28 +2,22 @@
 //!
 //! ```text
 //!     written --> young --a round--> uncompressed --a round--> compressed, or incompressible
-//!                   '--- read often ------+--> hot <--- read often, and the node has room ------'
+//!                   '-------------------+--> hot <--- costly to read, or changed in part ---'
 //! ```
 //!
-//! 1. The hottest values stay uncompressed, within an *allowance*: a tenth of the values' uncompressed size. A busy core with ample room
-//!    has more use for time than for memory, and allows a third.
-//! 2. Where memory is tight, a value is compressed as soon as it is written, and the allowance is a tenth of their stored size.
-//! 3. Before a node first evicts a key or refuses a write, its hot values are compressed, too.
-//! 4. Reads make a node grow only if it has ample room, or evicts keys anyway.
-//! 5. When compression is turned off, values become uncompressed as far as the room is ample.
+//! The rules stand in docs/internals/compression.md. `heat.rs`, `room.rs` and `budget.rs` have their figures.
 
-/// The allowance of a full node's core, and the least one of a core with room.
-const LEAST_ALLOWANCE: usize = 128 << 10;
-const SMALL_ALLOWANCE: usize = 2 << 20;
-/// The bytes that stay uncompressed at the two ends of a list or a stream that is in use, about.
-const ENDS: usize = 16 << 10;
-/// A value that is less hot is never hot enough: this takes some three uses.
-const LEAST_HOT: u8 = 3;
-/// An uncompressed value stays hot although it is so much below the threshold.
-const HYSTERESIS: u8 = 2;
-const LEVELS: usize = 16;
-/// A core is busy from this load on.
-const BUSY: f64 = 0.6;
+use crate::budget::Budget;
+use crate::codec::{LONGEST, decompression_ns};
+use crate::heat::Heat;
+use crate::room::Room;
+
+/// The bytes of the values that stay hot on a core of a full node which cannot evict keys.
+const ALLOWANCE: usize = 128 << 10;
+/// Without ample room or eviction, reads make one of so many parts of the limit hot.
+const HOT_PARTS: usize = 32;
+/// The bytes of a node of a list or a stream, about.
+const NODE: usize = 8 << 10;
 
 /// What the operator has asked for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,51 +37,6 @@ impl Settings {
     }
 }
 
-/// How much memory a node has left.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Room {
-    /// Less than 13/16 are used.
-    #[default]
-    Ample,
-    /// Less than 7/8 are used. The gap keeps values from being decompressed and compressed in turn.
-    Scarce,
-    /// Less than 63/64 are used, or the node is loading.
-    Tight,
-    /// The node is about to evict keys or to refuse writes.
-    Full,
-    /// The node is a full cache.
-    Evicting,
-}
-
-impl Room {
-    /// Returns the room of a node that uses so many bytes, and has lately evicted keys or not.
-    pub fn of(used: i64, limit: i64, has_evicted: bool) -> Room {
-        match limit - used {
-            free if free > limit / 16 * 3 => Room::Ample,
-            free if free > limit / 8 => Room::Scarce,
-            _ if has_evicted => Room::Evicting,
-            free if free > limit / 64 => Room::Tight,
-            _ => Room::Full,
-        }
-    }
-
-    /// Returns by how many bytes such a node can grow before its room is tight.
-    pub fn slack(used: i64, limit: i64) -> i64 {
-        (limit - limit / 8 - used).max(0)
-    }
-
-    /// Rule 4: returns whether hot values may become uncompressed.
-    pub fn lets_values_grow(self) -> bool {
-        matches!(self, Room::Ample | Room::Evicting)
-    }
-
-    /// Returns whether rule 2 holds.
-    #[inline]
-    pub fn is_tight(self) -> bool {
-        !matches!(self, Room::Ample | Room::Scarce)
-    }
-}
-
 /// Where a value is on its way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -96,7 +45,7 @@ pub enum State {
     Young,
     /// A round has passed it since.
     Uncompressed,
-    /// It is uncompressed, and counts for the allowance.
+    /// It stays uncompressed while it is warm.
     Hot,
     /// It has not shrunk enough.
     Incompressible,
@@ -108,34 +57,6 @@ impl State {
     /// All states, by number.
     pub const ALL: [State; 5] =
         [State::Young, State::Uncompressed, State::Hot, State::Incompressible, State::Compressed];
-}
-
-/// How often a value is used, in five bits. Two levels more stand for twice as many uses.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Heat {
-    /// The level, below 16.
-    pub level: u8,
-    /// Whether the value was used since the last round.
-    pub is_used: bool,
-}
-
-impl Heat {
-    /// Returns the heat after one more use. `random` is any number, all equally likely.
-    #[inline]
-    pub fn used(self, random: u8) -> Heat {
-        /// The chance to leave each level, of 256.
-        const CHANCE: [u16; LEVELS] = [256, 181, 128, 91, 64, 45, 32, 23, 16, 11, 8, 6, 4, 3, 2, 0];
-        let rises = u16::from(random) < CHANCE[usize::from(self.level) % LEVELS];
-        Heat { level: self.level + u8::from(rises), is_used: true }
-    }
-
-    /// Returns the heat after a round.
-    pub fn cooled(self) -> Heat {
-        Heat {
-            level: if self.is_used { self.level.saturating_sub(1) } else { self.level / 2 },
-            is_used: false,
-        }
-    }
 }
 
 /// A value that is judged.
@@ -164,8 +85,6 @@ pub enum Verdict {
     Leave(State),
     /// It is compressed.
     Compress,
-    /// It is hot, and becomes uncompressed.
-    Decompress,
     /// It is hot, and has nodes. Only those at its ends stay uncompressed.
     KeepEnds,
     /// It becomes uncompressed, and is no longer looked after.
@@ -175,28 +94,23 @@ pub enum Verdict {
 /// What a round has seen.
 #[derive(Clone, Copy, Debug, Default)]
 struct Tally {
-    /// The bytes that the values of each heat would take of the allowance.
-    by_heat: [usize; LEVELS],
-    uncompressed: usize,
-    stored: usize,
-    /// The bytes of the values that the round has left hot, and of those that writes have made hot meanwhile.
+    /// The bytes of the values that the round has left hot, and of those that have become hot meanwhile.
     hot: usize,
     admitted: usize,
     /// Whether values were left uncompressed that are not hot.
     has_uncompressed: bool,
     /// Whether a further round may come to another verdict.
     has_unfinished: bool,
-    was_busy: bool,
 }
 
 /// The policy of one core.
 #[derive(Debug, Default)]
 pub struct Policy {
     settings: Settings,
-    room: Room,
-    allowance: usize,
-    /// The heat from which on values are hot.
-    threshold: u8,
+    /// The memory of the node.
+    pub room: Room,
+    /// The time of the core.
+    pub budget: Budget,
     last: Tally,
     this: Tally,
 }
@@ -208,36 +122,22 @@ impl Policy {
         self.settings
     }
 
-    /// Returns the room.
-    #[inline]
-    pub fn room(&self) -> Room {
-        self.room
-    }
-
     /// Takes new settings.
     pub fn set_settings(&mut self, settings: Settings) {
         self.settings = settings;
         self.note_uncompressed();
-        self.choose_threshold();
     }
 
-    /// Takes the room that the node has.
-    #[inline]
-    pub fn set_room(&mut self, room: Room) {
-        if std::mem::replace(&mut self.room, room) != room {
-            self.choose_threshold();
-        }
-    }
-
-    /// Takes a tick. The core was busy for this part of the last second. That counts until the end of the next round.
-    pub fn handle_load(&mut self, load: f64) {
-        self.this.was_busy |= load > BUSY;
-    }
-
-    /// Returns whether values are compressed when they are written.
+    /// Returns whether values are compressed when they are written, as far as there is time.
     #[inline]
     pub fn is_eager(&self) -> bool {
         self.room.is_tight() || self.settings.is_test
+    }
+
+    /// Returns whether they are, whatever that costs.
+    #[inline]
+    pub fn must_compress(&self) -> bool {
+        self.room.is_pressing() || self.settings.is_test
     }
 
     /// Notes that there may be uncompressed values which no round has seen.
@@ -252,24 +152,79 @@ impl Policy {
         self.this.has_unfinished = true;
     }
 
+    /// Returns the heat of a value after a use. On a core that is short of time, any value is hot at its second one.
+    #[inline]
+    pub fn heat_after_use(&mut self, seen: &Seen, random: u8) -> Heat {
+        self.note_use();
+        let read = if seen.has_nodes { seen.uncompressed.min(NODE) } else { seen.uncompressed };
+        let is_short = self.budget.is_short() || self.settings.is_test && random < 64;
+        seen.heat.used(if is_short && seen.heat.is_used { u64::MAX } else { decompression_ns(read) }, random)
+    }
+
+    /// Returns whether a value may become hot, and counts it then.
+    #[inline]
+    pub fn admit(&mut self, seen: &Seen) -> bool {
+        let fits = self.room.takes_hot_values()
+            || seen.heat.is_hot() && self.this.admitted + self.claim_of(seen) <= ALLOWANCE;
+        let is_admitted = fits && !self.settings.is_test;
+        if is_admitted {
+            self.count_as_hot(self.claim_of(seen));
+        }
+        is_admitted
+    }
+
+    /// Returns whether a read may make a hot value uncompressed. So many `cores` share what a node without ample room allows for that.
+    pub fn may_open(&self, seen: &Seen, cores: u8) -> bool {
+        let share =
+            if self.room.is_full() { 0 } else { self.room.limit as usize / HOT_PARTS / usize::from(cores) };
+        let hot = (self.last.hot + self.last.admitted).max(self.this.hot) + self.this.admitted;
+        self.room.lets_values_grow() || hot + seen.uncompressed <= share.max(ALLOWANCE)
+    }
+
+    /// Notes that so many more bytes are hot.
+    #[inline]
+    pub fn count_as_hot(&mut self, bytes: usize) {
+        self.this.admitted += bytes;
+        self.note_use();
+    }
+
+    /// Returns whether all of a hot value is uncompressed, and not only the nodes at its ends.
+    #[inline]
+    pub fn is_kept_whole(&self, seen: &Seen) -> bool {
+        !seen.has_nodes || seen.uncompressed <= LONGEST && self.room.keeps_hot_values()
+    }
+
+    /// Returns the bytes of a value that are uncompressed if it is hot.
+    #[inline]
+    fn claim_of(&self, seen: &Seen) -> usize {
+        if self.is_kept_whole(seen) { seen.uncompressed } else { seen.uncompressed.min(2 * NODE) }
+    }
+
     /// Returns whether a round may have something to do.
     pub fn wants_round(&self) -> bool {
         (self.last.has_unfinished || self.this.has_unfinished)
-            && (self.settings.is_on() || self.room == Room::Ample)
+            && (self.settings.is_on() || self.room.is_ample())
     }
 
-    /// Returns whether a round would free memory if the node were full.
+    /// Returns whether a round would free memory now.
+    pub fn needs_round(&self) -> bool {
+        self.would_free(!self.room.keeps_hot_values())
+    }
+
+    /// Returns whether a round would free memory if the node were full, and could evict no key.
     pub fn is_unsettled(&self) -> bool {
+        self.would_free(true)
+    }
+
+    fn would_free(&self, with_hot: bool) -> bool {
         let is_so =
-            |tally: &Tally| tally.has_uncompressed || tally.hot + tally.admitted > 3 * LEAST_ALLOWANCE;
+            |tally: &Tally| tally.has_uncompressed || with_hot && tally.hot + tally.admitted > 3 * ALLOWANCE;
         self.settings.of_values && (is_so(&self.last) || is_so(&self.this))
     }
 
     /// Begins a round. It will see all values that are there by now.
     pub fn begin_round(&mut self) {
-        let Tally { has_uncompressed, has_unfinished, admitted, was_busy, .. } =
-            std::mem::take(&mut self.this);
-        self.this.was_busy = was_busy;
+        let Tally { has_uncompressed, has_unfinished, admitted, .. } = std::mem::take(&mut self.this);
         self.last.has_uncompressed |= has_uncompressed;
         self.last.has_unfinished |= has_unfinished;
         self.last.admitted += admitted;
@@ -278,37 +233,13 @@ impl Policy {
     /// Ends a round.
     pub fn end_round(&mut self) {
         self.last = std::mem::take(&mut self.this);
-        self.choose_threshold();
-    }
-
-    fn choose_threshold(&mut self) {
-        self.allowance = match self.room {
-            _ if self.settings.is_test || !self.settings.of_values => 0,
-            Room::Ample if self.last.was_busy => (self.last.uncompressed / 3).max(SMALL_ALLOWANCE),
-            Room::Ample | Room::Scarce => (self.last.uncompressed / 10).max(SMALL_ALLOWANCE),
-            Room::Tight | Room::Evicting => (self.last.stored / 10).max(LEAST_ALLOWANCE),
-            Room::Full => LEAST_ALLOWANCE,
-        };
-        // The hysteresis needs the rest of the allowance.
-        let fits = |level: &u8| {
-            self.last.by_heat[usize::from(*level)..].iter().sum::<usize>() <= self.allowance / 3 * 2
-        };
-        self.threshold = (LEAST_HOT..LEVELS as u8).find(fits).unwrap_or(LEVELS as u8 - 1);
-    }
-
-    /// Returns the bytes that a value takes of the allowance if it is hot.
-    fn claim_of(&self, seen: &Seen) -> usize {
-        match seen.has_nodes && seen.uncompressed > self.allowance / 4 {
-            true => seen.uncompressed.min(ENDS),
-            false => seen.uncompressed,
-        }
     }
 
     /// Judges a value that a round meets. Unless the round `ages` the values, it follows the last one too closely to tell anything.
     pub fn judge(&mut self, seen: Seen, is_wanted: bool, ages: bool) -> Verdict {
         let verdict = match is_wanted {
             true => self.judge_wanted(seen, ages),
-            false if self.room == Room::Ample => Verdict::Release,
+            false if self.room.is_ample() => Verdict::Release,
             false => Verdict::Leave(seen.state),
         };
         let is_left_uncompressed =
@@ -320,37 +251,15 @@ impl Policy {
     }
 
     fn judge_wanted(&mut self, seen: Seen, ages: bool) -> Verdict {
-        if seen.state == State::Incompressible {
-            return if seen.is_outdated { Verdict::Compress } else { Verdict::Leave(seen.state) };
-        }
-        let (claim, is_uncompressed) = (self.claim_of(&seen), seen.state != State::Compressed);
-        self.this.by_heat[usize::from(seen.heat.level) % LEVELS] += claim;
-        (self.this.uncompressed, self.this.stored) =
-            (self.this.uncompressed + seen.uncompressed, self.this.stored + seen.stored);
-        let may_grow = self.room.lets_values_grow();
-        let is_hot = match seen.state {
-            State::Hot => {
-                seen.heat.level + HYSTERESIS >= self.threshold
-                    && self.this.hot + claim <= self.allowance / 2 * 3
-            }
-            _ => {
-                seen.heat.level >= self.threshold
-                    && self.this.hot + claim <= self.allowance
-                    && (is_uncompressed || may_grow)
-            }
-        };
-        if is_hot {
-            self.this.hot += claim;
-            return match seen.has_nodes {
-                true if claim < seen.uncompressed => Verdict::KeepEnds,
-                _ if may_grow && seen.stored < seen.uncompressed => Verdict::Decompress,
-                _ if is_uncompressed => Verdict::Leave(State::Hot),
-                _ => Verdict::Leave(State::Compressed),
-            };
-        }
+        let hot = self.this.hot + self.claim_of(&seen);
+        let may_stay = !self.settings.is_test && (self.room.keeps_hot_values() || hot <= ALLOWANCE / 2 * 3);
         match seen.state {
-            State::Compressed if !seen.is_outdated => Verdict::Leave(State::Compressed),
-            State::Compressed => Verdict::Compress,
+            State::Hot if may_stay && seen.heat.is_warm() => {
+                self.this.hot = hot;
+                if self.is_kept_whole(&seen) { Verdict::Leave(State::Hot) } else { Verdict::KeepEnds }
+            }
+            State::Compressed | State::Incompressible if !seen.is_outdated => Verdict::Leave(seen.state),
+            State::Compressed | State::Incompressible => Verdict::Compress,
             _ if self.is_eager() => Verdict::Compress,
             State::Young if !ages => Verdict::Leave(State::Young),
             State::Young => Verdict::Leave(State::Uncompressed),
@@ -358,163 +267,106 @@ impl Policy {
             _ => Verdict::Compress,
         }
     }
-
-    /// Judges a value that has just been written, if [`Policy::is_eager`].
-    pub fn judge_written(&mut self, seen: Seen) -> Verdict {
-        let claim = if seen.has_nodes { seen.uncompressed.min(ENDS) } else { seen.uncompressed };
-        if seen.state != State::Hot {
-            if seen.heat.level < self.threshold || self.this.admitted + claim > self.allowance {
-                return Verdict::Compress;
-            }
-            self.this.admitted += claim;
-        }
-        match seen.has_nodes {
-            true => Verdict::KeepEnds,
-            false => Verdict::Leave(State::Hot),
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::learner::mix;
+    use crate::room::AtLimit;
 
     const ON: Settings = Settings { of_values: true, list_depth: 0, is_test: false };
+    const LIMIT: i64 = 64 << 20;
 
     /// Values of 1,000 bytes that shrink to 300.
     struct Values {
         policy: Policy,
-        all: Vec<(State, Heat)>,
-        draws: u64,
+        all: Vec<Seen>,
     }
 
     impl Values {
-        fn new(count: usize) -> Values {
+        fn new(count: usize, state: State, level: u8) -> Values {
             let mut policy = Policy::default();
             policy.set_settings(ON);
-            Values { policy, all: vec![(State::Young, Heat::default()); count], draws: 0 }
+            let seen = Seen {
+                state,
+                heat: Heat { level, is_used: false },
+                uncompressed: 1000,
+                stored: 1000,
+                has_nodes: false,
+                is_outdated: false,
+                should_wait: false,
+            };
+            Values { policy, all: vec![seen; count] }
         }
 
-        fn round(&mut self) {
+        /// Makes a round, and returns how many values are uncompressed then.
+        fn round(&mut self) -> usize {
             self.policy.begin_round();
-            for (state, heat) in &mut self.all {
-                let stored = if *state == State::Compressed { 300 } else { 1000 };
-                let seen = Seen {
-                    state: *state,
-                    heat: *heat,
-                    uncompressed: 1000,
-                    stored,
-                    has_nodes: false,
-                    is_outdated: false,
-                    should_wait: false,
-                };
-                *state = match self.policy.judge(seen, self.policy.settings.of_values, true) {
+            for seen in &mut self.all {
+                seen.state = match self.policy.judge(*seen, self.policy.settings.of_values, true) {
                     Verdict::Leave(state) => state,
                     Verdict::Compress => State::Compressed,
-                    Verdict::Decompress | Verdict::KeepEnds => State::Hot,
+                    Verdict::KeepEnds => State::Hot,
                     Verdict::Release => State::Uncompressed,
                 };
-                *heat = heat.cooled();
+                seen.heat = seen.heat.cooled();
             }
             self.policy.end_round();
-        }
-
-        /// Reads values by Zipf's law, and makes a round. Returns the part of the reads that have met a compressed value.
-        fn read(&mut self, reads: usize) -> f64 {
-            let mut met = 0;
-            for _ in 0..reads {
-                self.draws += 1;
-                let (random, count) = (mix(self.draws), self.all.len());
-                let rank = (count as f64).powf((random >> 11) as f64 / (1u64 << 53) as f64) as usize;
-                let (state, heat) = &mut self.all[rank * 7919 % count];
-                met += usize::from(*state == State::Compressed);
-                *heat = heat.used(random as u8);
-            }
-            self.policy.note_use();
-            self.round();
-            met as f64 / reads as f64
-        }
-
-        fn uncompressed(&self) -> usize {
-            self.all.iter().filter(|(state, _)| *state != State::Compressed).count()
+            self.all.iter().filter(|seen| seen.state != State::Compressed).count()
         }
     }
 
     #[test]
     fn cold_values_are_compressed_by_the_second_round_and_then_no_round_is_wanted() {
-        let mut values = Values::new(1000);
-        values.round();
-        assert_eq!((values.uncompressed(), values.policy.is_unsettled()), (1000, true));
-        values.round();
+        let mut values = Values::new(1000, State::Young, 0);
+        assert_eq!((values.round(), values.policy.is_unsettled()), (1000, true));
         assert_eq!(
-            (values.uncompressed(), values.policy.is_unsettled(), values.policy.wants_round()),
+            (values.round(), values.policy.is_unsettled(), values.policy.wants_round()),
             (0, false, false)
         );
     }
 
     #[test]
-    fn the_hottest_tenth_becomes_uncompressed_and_is_compressed_again_when_it_cools() {
-        let mut values = Values::new(100_000);
-        (0..2).for_each(|_| values.round());
-        let met = (0..8).map(|_| values.read(500_000)).last();
-        assert!(
-            met < Some(0.25) && (5_000..15_000).contains(&values.uncompressed()),
-            "{met:?}, {}",
-            values.uncompressed()
-        );
-        (0..6).for_each(|_| values.round());
-        assert_eq!((values.uncompressed(), values.policy.wants_round()), (0, false));
+    fn hot_values_are_compressed_when_they_have_cooled() {
+        let mut values = Values::new(1000, State::Hot, 15);
+        assert_eq!([(); 5].map(|()| values.round()), [1000, 1000, 1000, 0, 0]);
+        assert!(!values.policy.wants_round());
     }
 
     #[test]
-    fn a_busy_core_keeps_more_values_uncompressed_while_it_has_ample_room() {
-        let mut values = Values::new(100_000);
-        let mut uncompressed_at = |load, room| {
-            values.policy.set_room(room);
-            for _ in 0..6 {
-                values.policy.handle_load(load);
-                values.read(1_000_000);
-            }
-            values.uncompressed()
-        };
-        assert!((20_000..50_000).contains(&uncompressed_at(1.0, Room::Ample)));
-        assert!(uncompressed_at(1.0, Room::Scarce) <= 15_000 && uncompressed_at(0.3, Room::Ample) <= 15_000);
-    }
-
-    #[test]
-    fn reads_make_no_value_uncompressed_unless_the_node_has_room_or_evicts() {
-        for (room, grows) in
-            [(Room::Scarce, false), (Room::Tight, false), (Room::Full, false), (Room::Evicting, true)]
-        {
-            let mut values = Values::new(20_000);
-            (0..2).for_each(|_| values.round());
-            values.policy.set_room(room);
-            (0..3).for_each(|_| _ = values.read(100_000));
-            assert_eq!(values.uncompressed() > 0, grows, "{room:?}");
+    fn one_round_settles_a_full_node_and_a_full_cache_keeps_its_hot_values() {
+        for (at_limit, left) in [(AtLimit::Refuses, ALLOWANCE / 2 * 3 / 1000), (AtLimit::Evicts, 20_000)] {
+            let mut values = Values::new(20_000, State::Hot, 15);
+            values.round();
+            assert!(values.policy.is_unsettled() && !values.policy.needs_round());
+            values.policy.room = Room { used: LIMIT, limit: LIMIT, at_limit };
+            assert_eq!(values.policy.needs_round(), at_limit == AtLimit::Refuses);
+            assert_eq!((values.round(), values.policy.needs_round()), (left, false));
         }
     }
 
     #[test]
-    fn one_round_of_a_full_node_settles_it() {
-        let mut values = Values::new(20_000);
-        (0..3).for_each(|_| _ = values.read(100_000));
-        assert!(values.policy.is_unsettled());
-        values.policy.set_room(Room::Full);
-        values.read(100_000);
-        assert!(!values.policy.is_unsettled() && values.uncompressed() * 1000 <= 2 * LEAST_ALLOWANCE);
+    fn on_a_core_that_is_short_of_time_a_value_is_hot_at_its_second_use() {
+        for is_short in [false, true] {
+            let Values { mut policy, mut all } = Values::new(1, State::Compressed, 0);
+            policy.budget.spend(is_short.into());
+            let is_hot = [(); 2].map(|()| {
+                all[0].heat = policy.heat_after_use(&all[0], 0);
+                all[0].heat.is_hot()
+            });
+            assert_eq!(is_hot, [false, is_short]);
+        }
     }
 
     #[test]
     fn without_compression_values_become_uncompressed_only_in_ample_room() {
-        let mut values = Values::new(100);
-        (0..2).for_each(|_| values.round());
+        let mut values = Values::new(100, State::Compressed, 0);
         values.policy.set_settings(Settings::default());
-        for (room, uncompressed) in [(Room::Evicting, 0), (Room::Scarce, 0), (Room::Ample, 100)] {
-            values.policy.set_room(room);
+        for (percent, uncompressed) in [(100, 0), (85, 0), (80, 100)] {
+            values.policy.room =
+                Room { used: LIMIT * percent / 100, limit: LIMIT, at_limit: AtLimit::Evicts };
             assert_eq!(values.policy.wants_round(), uncompressed > 0);
-            values.round();
-            assert_eq!(values.uncompressed(), uncompressed, "{room:?}");
+            assert_eq!(values.round(), uncompressed, "{percent} %");
         }
     }
 }

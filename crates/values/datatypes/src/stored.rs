@@ -16,6 +16,8 @@ use std::rc::Rc;
 const LENGTH: usize = 4;
 /// About how many nanoseconds it takes to look at a node.
 const LOOK_NS: u64 = 20;
+/// What a load spends on compression after each node, at most. Nodes from before its first call are left to the owner.
+const LOADED_NS: u64 = 100_000;
 
 /// How the bytes of a node are stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -165,6 +167,6 @@ pub trait Nodes {
 
     /// Compresses the nodes that a value has got since the last call, while it is being loaded. Its ends stay uncompressed.
     fn compress_loaded(&mut self) {
-        self.compress_ends(&Recoding::new(1, false, Effort::Thorough), &mut Compressor::default(), u64::MAX);
+        self.compress_ends(&Recoding::new(1, false, Effort::Quick), &mut Compressor::default(), LOADED_NS);
     }
 }

@@ -378,7 +378,7 @@ impl StreamLarge {
             self.node_sizes.change(node, |node| {
                 node.delete(entry.flags_at);
                 if stays_compressed {
-                    node.recode(&Recoding::new(0, false, Effort::Thorough), &mut Compressor::default());
+                    node.recode(&Recoding::new(0, false, Effort::Quick), &mut Compressor::default());
                 }
             });
         }

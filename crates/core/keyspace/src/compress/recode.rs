@@ -7,15 +7,17 @@ use crate::keyspace::Keyspace;
 use crate::place::Place;
 use crate::record::{Boxed, Draft, Header, Record, Tag};
 use crate::value::{INLINE_MAX, NewValue, ValueRef};
-use compression::{Dictionary, DictionaryId, Seen, State, Verdict};
+use compression::{Dictionary, DictionaryId, Effort, Seen, State, Verdict};
 use datatypes::stored::{Nodes, Recoding};
 use slot::Slot;
+use std::sync::Arc;
 
 /// Buffers that have grown beyond this are not kept.
 const BUFFER_KEPT: usize = 64 << 10;
 
 impl Keyspace {
-    /// Returns what the policy has to know of a value, if that can be compressed.
+    /// Returns what the policy has to know of a value, if that can be compressed. A round adds what only it needs.
+    #[inline]
     pub(super) fn look_at(&self, record: Record, tag: Tag) -> Option<Seen> {
         let (entry, (_, has_nodes)) = (record.entry(), shape_of(record));
         let (uncompressed, stored) = match (record.header(), record.is_boxed().then(|| entry.value())) {
@@ -25,7 +27,6 @@ impl Keyspace {
             (None, Some(_)) => return None,
             (None, None) => (entry.untagged().len(), entry.untagged().len()),
         };
-        let is_outdated = uncompressed <= INLINE_MAX && tag.dictionary != self.learner().shelf.current();
         (has_nodes || tag.state == State::Compressed || self.compression.compressor.takes(uncompressed))
             .then_some(Seen {
                 state: tag.state,
@@ -33,7 +34,7 @@ impl Keyspace {
                 uncompressed,
                 stored,
                 has_nodes,
-                is_outdated,
+                is_outdated: false,
                 should_wait: false,
             })
     }
@@ -80,22 +81,16 @@ impl Keyspace {
         self.rewrite(db, place, record, value, tag)
     }
 
-    /// Returns the record of a value that is uncompressed, because it is about to be changed in place.
-    #[inline]
-    pub(crate) fn make_uncompressed(&mut self, db: u16, place: Place, record: Record) -> Record {
-        match record.tag() {
-            Some(tag) if tag.state == State::Compressed => {
-                self.retag(db, place, record, Some(Tag { state: State::Young, ..tag }))
-            }
-            _ => record,
-        }
-    }
-
     /// Compresses a string or a compact collection with the current dictionary, or notes that it does not shrink.
     pub(super) fn compress(&mut self, db: u16, place: Place, record: Record, tag: Tag) {
-        if self.pins.has(db, place, record) {
+        // Compressing a string frees nothing while replies send it by reference.
+        let is_sent = self.compression.do_replies_pile_up
+            && record.is_boxed()
+            && record.entry().string().shared.is_some_and(|buffer| Arc::strong_count(buffer) > 1);
+        if is_sent || self.pins.has(db, place, record) {
             return self.compression.policy.note_use();
         }
+        let tag = Tag { effort: tag.effort.max(self.compression.effort), ..tag };
         let Compression { compressor, buffers: [_, uncompressed, stored], .. } = &mut self.compression;
         let (shelf, entry, mut stored) =
             (&self.memory.node().learner().shelf, record.entry(), std::mem::take(stored));
@@ -146,17 +141,22 @@ impl Keyspace {
         Some(tag)
     }
 
+    /// Returns the recoding that makes all nodes of a list or stream uncompressed, as far as `list-compress-depth` allows.
+    pub(super) fn opening_of(&self, record: Record) -> Recoding {
+        let depth = if shape_of(record).0 { self.compression.policy.settings().list_depth } else { 0 };
+        Recoding::new(if depth > 0 { depth } else { usize::MAX }, true, Effort::Quick)
+    }
+
     /// Returns what a verdict means for the nodes of a list or stream.
     pub(super) fn recoding_for(&self, record: Record, verdict: Verdict) -> Recoding {
         let (is_list, effort) = (shape_of(record).0, record.tag().map(|tag| tag.effort).unwrap_or_default());
         let depth = if is_list { self.compression.policy.settings().list_depth } else { 0 };
-        let may_grow = self.compression.policy.room().lets_values_grow();
+        let may_grow = self.compression.policy.room.lets_values_grow();
         match verdict {
             Verdict::Release => Recoding::new(usize::MAX, true, effort),
             _ if depth > 0 => Recoding::new(depth, may_grow, effort),
             Verdict::Compress => Recoding::new(0, false, effort),
             Verdict::KeepEnds => Recoding::new(1, may_grow, effort),
-            Verdict::Decompress => Recoding::new(usize::MAX, true, effort),
             Verdict::Leave(_) => Recoding::new(usize::MAX, false, effort),
         }
     }

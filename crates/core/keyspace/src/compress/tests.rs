@@ -1,7 +1,7 @@
 use crate::tests::two_cores;
 use crate::{
-    Access, Compressed, CompressionSettings, Cursor, ExpiryChange, Form, Keyspace, NewValue, Room, Setup,
-    Source, ValueRef, View,
+    Access, Compressed, CompressionSettings, Cursor, ExpiryChange, Form, Keyspace, NewValue, Setup, Source,
+    Usage, ValueRef, View,
 };
 use datatypes::hash::{self, Hash, HashRef, SetExpiry};
 use datatypes::list::{self, End, List, ListRef};
@@ -9,6 +9,7 @@ use slot::SLOTS;
 
 const SETUP: Setup = Setup { core: 0, cores: 1, databases: 2, hash_seed: 9 };
 const ON: CompressionSettings = CompressionSettings { of_values: true, list_depth: 0, is_test: false };
+const LIMIT: i64 = 1 << 30;
 const FAR: u64 = 1 << 50;
 
 fn mixed(number: u64) -> u64 {
@@ -42,6 +43,35 @@ impl Node {
         node.rounds(3);
         assert_eq!((node.keys.compressed().values, node.keys.dictionaries()), (count as i64, 1));
         node
+    }
+
+    /// Tells the node that so many bytes of a gigabyte are free.
+    fn has_free(&mut self, bytes: i64, may_evict: bool, source: Source) {
+        let (used, now_ms) = (LIMIT - bytes, self.now_ms);
+        self.keys.set_usage(Usage {
+            used,
+            limit: LIMIT,
+            may_evict,
+            has_evicted: false,
+            source,
+            active_cores: 1,
+            now_ms,
+        });
+    }
+
+    /// Runs commands in a full cache, a thousand in each millisecond. Returns the estimated nanoseconds of compression for each.
+    fn saturate(&mut self, count: u64, mut command: impl FnMut(&mut Node, u64)) -> u64 {
+        let before = compression::estimated_ns();
+        for number in 0..count {
+            if number % 1000 == 0 {
+                self.now_ms += 1;
+                self.has_free(0, true, Source::Clients);
+                self.keys.compress_after_command();
+                self.keys.compress_some(|_| true);
+            }
+            command(self, mixed(number) >> 20);
+        }
+        (compression::estimated_ns() - before) / count
     }
 
     /// Runs something as a command does.
@@ -106,12 +136,159 @@ fn cold_values_shrink_and_read_as_before_and_hot_ones_become_uncompressed() {
     let Compressed { uncompressed, stored, .. } = node.keys.compressed();
     assert!(stored * 3 < uncompressed, "{stored} of {uncompressed}");
     assert!((0..3000).all(|number| node.get(&format!("session:{number}")) == session(number)));
-    (0..100).for_each(|_| _ = node.get("session:7"));
-    node.rounds(1);
+    (0..200).for_each(|_| _ = node.get("session:7"));
     assert_eq!((node.is_compressed("session:7"), node.keys.compressed().values), (false, 2999));
     node.rounds(5);
     assert!(node.is_compressed("session:7") && !node.keys.is_compressing());
     node.check_counts();
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_saturated_cache_spends_a_tenth_of_its_time_whatever_its_commands() {
+    let name = |number: u64| format!("session:{}", number % 20_000);
+    type Load<'a> = &'a dyn Fn(&mut Node, u64);
+    let loads: [Load<'_>; 3] = [
+        &|node, number| assert_eq!(node.get(&name(number)), session(number % 20_000)),
+        &|node, number| node.set(&name(number), &session(number)),
+        &|node, number| _ = node.command(&name(number), |view, key| view.write_range(key, 0, b"{")),
+    ];
+    for load in loads {
+        let mut node = Node::with_sessions(20_000);
+        node.saturate(200_000, load);
+        let ns = node.saturate(200_000, load);
+        assert!(ns <= 110, "{ns} ns of each microsecond");
+        node.has_free(0, true, Source::Clients);
+        node.rounds(5);
+        assert_eq!(node.keys.compressed().values, 20_000, "all is compressed again when the load has ended");
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_single_pass_over_a_full_cache_leaves_it_compressed() {
+    let mut node = Node::with_sessions(50_000);
+    let mut next = 0..;
+    node.saturate(50_000, |node, _| _ = node.get(&format!("session:{}", next.next().expect("a number"))));
+    assert_eq!(node.keys.compressed().values, 50_000);
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_long_list_is_decompressed_for_reads_that_cost_too_much_but_not_for_pops() {
+    let mut node = Node::new(ON);
+    (0..30_000).for_each(|number| node.push("queue", &session(number)));
+    node.rounds(5);
+    let before = node.keys.compressed().uncompressed;
+    node.keys.compression.policy.budget.spend(u64::MAX);
+    node.saturate(3_000, |node, _| {
+        node.command("queue", |view, key| {
+            view.edit::<List>(key).expect("a list").pop(End::Back, &list::Limits::default(), |_| ())
+        });
+    });
+    assert!(node.keys.compressed().uncompressed > before / 100 * 89);
+    node.saturate(3_000, |node, number| {
+        node.command("queue", |view, key| {
+            let list = view.read::<ListRef>(key).expect("a list").expect("it is there");
+            assert_eq!(
+                list.iter().nth(number as usize % 500).expect("an element").to_bytes(),
+                session(number % 500)
+            );
+        });
+    });
+    assert!(node.keys.compressed().uncompressed < before / 100 * 89);
+    node.check_counts();
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_value_that_is_changed_in_part_stays_uncompressed_unless_writes_would_be_refused() {
+    for may_evict in [true, false] {
+        let mut node = Node::with_sessions(3000);
+        node.has_free(0, may_evict, Source::Clients);
+        node.command("session:1", |view, key| view.append(key, b"!"));
+        node.set("session:2", &session(3));
+        assert_eq!(["session:1", "session:2"].map(|name| node.is_compressed(name)), [!may_evict, true]);
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_node_with_little_room_makes_a_small_part_of_its_values_hot() {
+    for source in [Source::Clients, Source::Primary] {
+        let mut node = Node::new(ON);
+        (0..300).for_each(|page| node.set(&format!("page:{page}"), &session(page).repeat(1200)));
+        node.rounds(3);
+        node.has_free(LIMIT / 10, false, source);
+        let before = node.keys.used_memory();
+        (0..600).for_each(|read| _ = node.get(&format!("page:{}", read / 2)));
+        assert!(!node.is_compressed("page:0") && node.is_compressed("page:299"));
+        assert!(node.keys.used_memory() - before < LIMIT / 30);
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_renamed_value_is_no_copy_for_which_a_cache_would_put_off_eviction() {
+    let mut node = Node::with_sessions(3000);
+    let record = node.command("session:1", |view, key| view.take(key)).expect("it is there");
+    for (name, is_copy) in [("renamed", false), ("restored", true)] {
+        node.command(name, |view, key| view.put(key, record.clone()));
+        node.keys.compress_after_command();
+        node.has_free(0, true, Source::Clients);
+        assert_eq!(node.keys.is_filled_by_copies(), is_copy);
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_value_that_queries_read_often_becomes_uncompressed() {
+    let mut node = Node::with_sessions(3000);
+    for _ in 0..200 {
+        let found = node.keys.find_for_query(0, node.keys.locate(b"session:7"), b"session:7");
+        assert_eq!(found.expect("it is there").string().bytes(), session(7));
+        node.keys.compress_some(|_| true);
+    }
+    assert!(!node.is_compressed("session:7"));
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_long_string_is_shared_with_replies_that_pile_up() {
+    let mut node = Node::new(ON);
+    node.set("page", &session(1).repeat(500));
+    node.rounds(3);
+    node.keys.set_replies_pile_up(true);
+    let sent =
+        node.command("page", |view, key| view.find(key).expect("it is there").string().shared().cloned());
+    node.rounds(6);
+    assert!(sent.is_some() && !node.is_compressed("page"));
+    drop(sent);
+    node.rounds(3);
+    assert!(node.is_compressed("page"));
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_load_compresses_nothing_while_there_is_room_and_each_value_once_without() {
+    let mut node = Node::new(ON);
+    let mut load = |free: i64, from: u64| {
+        let before = compression::estimated_ns();
+        for number in from..from + 20_000 {
+            node.now_ms += 1;
+            node.has_free(free, true, Source::Load);
+            node.keys.handle_compression_tick(node.now_ms);
+            node.set(&format!("session:{number}"), &session(number));
+            node.keys.compress_some(|_| true);
+            node.keys.poll_training().into_iter().for_each(crate::Training::run);
+        }
+        (compression::estimated_ns() - before, node.keys.compressed().values, node.keys.dictionaries())
+    };
+    assert_eq!(load(LIMIT, 0), (0, 0, 0));
+    assert!(matches!(load(LIMIT / 2, 20_000), (_, 0, 1)));
+    let (ns, values, _) = load(0, 40_000);
+    let of_trainings = 2 * 100_000_000;
+    assert!(values == 60_000 && ns < 60_000 * 2_500 + of_trainings, "{ns} ns for {values} values");
 }
 
 #[test]
@@ -148,7 +325,7 @@ fn a_compressed_string_can_get_an_expiry_be_changed_and_be_renamed() {
             Some(value.len())
         );
         node.command(name, |view, key| view.append(key, b"!"));
-        node.rounds(3);
+        node.rounds(4);
         assert!(node.is_compressed(name));
         let record = node.command(name, |view, key| view.take(key)).expect("it is there");
         assert_eq!(record.expiry, Some(FAR));
@@ -168,7 +345,7 @@ fn several_values_can_be_read_at_once_and_a_replaced_one_is_not_read_stale() {
     };
     let all: Vec<&[u8]> = [1, 2, 1, 3, 2].map(find).into();
     assert_eq!(all, [1, 2, 1, 3, 2].map(session));
-    node.keys.set_room_for_values(Room::Full, 0, Source::Clients);
+    node.has_free(0, false, Source::Clients);
     node.set("session:1", &session(4));
     assert!(node.is_compressed("session:1") && node.get("session:1") == session(4));
 }
@@ -177,7 +354,7 @@ fn several_values_can_be_read_at_once_and_a_replaced_one_is_not_read_stale() {
 #[cfg_attr(miri, ignore = "zstd is C")]
 fn a_full_node_does_not_grow_by_deletions_pops_and_expiring_fields() {
     let (mut node, limits) = (Node::with_sessions(3000), hash::Limits::with_seed(1));
-    node.keys.set_room_for_values(Room::Full, 0, Source::Clients);
+    node.has_free(0, false, Source::Clients);
     for number in 0..2000 {
         node.command(&format!("hash:{number}"), |view, key| {
             let mut hash = view.edit::<Hash>(key).expect("a hash");
@@ -214,7 +391,7 @@ fn a_full_node_does_not_grow_by_deletions_pops_and_expiring_fields() {
 fn one_command_with_many_keys_takes_no_more_than_the_slack() {
     let (mut node, slack) = (Node::with_sessions(20_000), 100_000);
     let before = node.keys.used_memory();
-    node.keys.set_room_for_values(Room::Ample, slack, Source::Clients);
+    node.has_free(LIMIT / 64 + slack, false, Source::Clients);
     let mut view = View::new(&mut node.keys, 0, node.now_ms, Access::default());
     for name in (0..20_000).map(|number| format!("session:{number}")) {
         view.write_range(&view.locate(name.as_bytes()), 0, b"{");
@@ -248,13 +425,13 @@ fn without_compression_all_becomes_as_it_was_once_there_is_room() {
     (0..5000).for_each(|number| node.push("queue", &session(number)));
     node.rounds(6);
     node.keys.set_compression(CompressionSettings::default());
-    node.keys.set_room_for_values(Room::Evicting, 0, Source::Clients);
+    node.has_free(0, true, Source::Clients);
     let before = node.keys.compressed();
     node.set("session:1", &session(1));
     node.rounds(2);
     assert_eq!(node.keys.compressed(), before);
 
-    node.keys.set_room_for_values(Room::Ample, i64::MAX, Source::Clients);
+    node.has_free(LIMIT, true, Source::Clients);
     node.rounds(3);
     assert_eq!((node.keys.compressed(), node.keys.dictionaries()), (Compressed::default(), 0));
     node.keys.scan(0, Cursor::START, 0..SLOTS, usize::MAX, |entry| assert!(!entry.record.is_tagged()));

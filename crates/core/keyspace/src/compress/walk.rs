@@ -5,13 +5,13 @@
 //! 2. A step ends when its estimated time is used up. A list or a stream may take many steps.
 //! 3. There is no round while nothing can have changed. A slot that is lent waits for the next one.
 
-use super::shape_of;
+use super::{Source, shape_of};
 use crate::cursor::{Cursor, PREFIX_BITS};
 use crate::keyspace::Keyspace;
 use crate::place::{Place, hash};
 use crate::record::{Record, Tag};
 use crate::value::INLINE_MAX;
-use compression::{DictionaryId, Pace, Room, Sampling, Seen, State, Verdict};
+use compression::{DictionaryId, Sampling, Seen, State, Urgency, Verdict};
 use datatypes::stored::Recoding;
 use slot::Slot;
 
@@ -30,13 +30,14 @@ const WORTH_DEFRAGMENTING: i64 = 16;
 /// The rounds of a core.
 #[derive(Default)]
 pub(super) struct Walk {
-    pace: Pace,
     round: Option<Round>,
     now_ms: u64,
     /// When the last round has begun that ages the values.
     aged_ms: u64,
     /// Whether the next round begins at once.
     is_hurried: bool,
+    /// Whether the node is loading, and has so much by now that it may need a dictionary.
+    pub is_learning_load: bool,
     /// How often the dictionary had changed when the core has last looked.
     changes: u64,
     /// Whether the last round has met a tagged record.
@@ -72,22 +73,15 @@ impl Walk {
         self.is_hurried = true;
     }
 
-    /// Notes that a command has run.
-    #[inline]
-    pub fn handle_command(&mut self) {
-        self.pace.handle_command();
-    }
-
     pub fn has_met_tags(&self) -> bool {
         self.has_met_tags || self.round.as_ref().is_some_and(|round| round.has_met_tags)
     }
 }
 
 impl Keyspace {
-    /// Takes a tick. The core was busy for this part of the last second.
-    pub fn handle_compression_tick(&mut self, now_ms: u64, load: f64) {
-        self.compression.walk.pace.handle_tick(now_ms);
-        self.compression.policy.handle_load(load);
+    /// Takes a tick.
+    pub fn handle_compression_tick(&mut self, now_ms: u64) {
+        self.compression.policy.budget.handle_time(now_ms);
         self.compression.walk.now_ms = now_ms;
         self.look_at_learner();
     }
@@ -103,8 +97,13 @@ impl Keyspace {
         if settings.is_test && new_bytes > 0 {
             self.learner().ask();
         }
-        let is_urgent = matches!(self.compression.policy.room(), Room::Tight | Room::Full);
-        self.learner().begin_if_due(self.compression.walk.now_ms, self.all_slices(), is_urgent);
+        let urgency = match self.compression.source() {
+            Source::Load if !self.compression.walk.is_learning_load => return,
+            Source::Load => Urgency::Loading,
+            _ if self.compression.policy.room.is_pressing() => Urgency::Pressing,
+            _ => Urgency::Usual,
+        };
+        self.learner().begin_if_due(self.compression.walk.now_ms, self.all_slices(), urgency);
     }
 
     /// Has all values compressed anew if the dictionary has changed.
@@ -129,33 +128,41 @@ impl Keyspace {
         if is_test {
             self.look_at_learner();
         }
-        let (room, before) = (self.compression.policy.room(), self.own_memory());
-        let is_needed = self.compression.policy.is_unsettled() || self.learner().misses(self.slices());
-        let (is_hurried, walk) = (is_needed && room == Room::Full, &mut self.compression.walk);
-        if is_needed && room.is_tight() {
-            walk.pace.handle_growth((before - walk.used_then).max(0) as u64);
+        let (room, before) = (self.compression.policy.room, self.own_memory());
+        let (is_sampling, is_loading) =
+            (self.learner().misses(self.slices()), self.compression.source() == Source::Load);
+        if is_loading && !is_sampling && !self.compression.policy.is_eager() {
+            return Stepped::default();
+        }
+        let super::Compression { policy, walk, .. } = &mut self.compression;
+        let (is_needed, budget) = (policy.needs_round() || is_sampling, &mut policy.budget);
+        let is_pressed = is_needed && room.is_pressing();
+        let is_hurried = is_pressed && room.is_full() || is_loading && is_sampling;
+        match is_pressed {
+            true => budget.handle_growth((before - walk.used_then).max(0) as u64),
+            false => budget.handle_idle(),
         }
         walk.used_then = before;
-        walk.pace.handle_turn();
+        budget.handle_turn();
         // A test gets a step in each turn, also where no time passes.
-        let budget_ns = walk.pace.budget_ns(is_hurried).max(if is_test { TEST_NS } else { 0 });
-        if budget_ns == 0 {
+        let slice_ns = budget.slice_ns(is_hurried).max(if is_test { TEST_NS } else { 0 });
+        if slice_ns == 0 {
             return Stepped {
-                has_more: walk.round.is_some() && walk.pace.has_time_left(false),
+                has_more: walk.round.is_some() && budget.has_time_left(false),
                 has_freed_much: false,
             };
         }
-        let Some(mut round) = walk.round.take().or_else(|| self.begin_round(is_needed && room.is_tight()))
-        else {
-            self.compression.walk.pace.handle_idle();
+        let Some(mut round) = walk.round.take().or_else(|| self.begin_round(is_pressed)) else {
+            self.compression.policy.budget.handle_idle();
             return Stepped::default();
         };
         let begun_ns = self.compression.compressor.cost_ns;
-        let is_over = self.go_on(&mut round, begun_ns + budget_ns, home);
-        let (after, walk) = (self.own_memory(), &mut self.compression.walk);
-        walk.pace.handle_spent((self.compression.compressor.cost_ns - begun_ns).max(TABLE_NS));
+        let is_over = self.go_on(&mut round, begun_ns + slice_ns, home);
+        let after = self.own_memory();
+        let super::Compression { policy, walk, compressor, .. } = &mut self.compression;
+        policy.budget.handle_step((compressor.cost_ns - begun_ns).max(TABLE_NS), is_hurried);
         (walk.used_then, walk.freed) = (after, walk.freed + before - after);
-        let has_more = walk.pace.has_time_left(is_hurried);
+        let has_more = policy.budget.has_time_left(is_hurried);
         if !is_over {
             walk.round = Some(round);
             return Stepped { has_more, has_freed_much: false };
@@ -166,7 +173,7 @@ impl Keyspace {
     /// Does the rounds that are due at this time, and trains dictionaries, without a pause. This is for tools and tests.
     pub fn compress_at_once(&mut self, now_ms: u64) {
         self.compress_all_written();
-        self.handle_compression_tick(now_ms, 0.0);
+        self.handle_compression_tick(now_ms);
         while let Some(mut round) = self.compression.walk.round.take().or_else(|| self.begin_round(false)) {
             self.go_on(&mut round, u64::MAX, |_| true);
             self.end_round(round);
@@ -280,16 +287,19 @@ impl Keyspace {
         let Some(tag) = record.tag().or(is_wanted.then(|| Tag::new(State::Uncompressed))) else { return };
         let Some(mut seen) = self.look_at(record, tag) else { return };
         if !seen.has_nodes {
+            seen.is_outdated =
+                seen.uncompressed <= INLINE_MAX && tag.dictionary != self.learner().shelf.current();
             self.offer_sample(round, place, record, &seen);
             let is_learning =
                 self.learner().is_busy() && self.learner().shelf.current() == DictionaryId::NONE;
             let expires_soon = record.expiry().is_some_and(|at| at < self.compression.walk.now_ms + SOON_MS);
+            seen.is_outdated |= tag.state == State::Compressed && tag.effort < self.compression.effort;
             seen.should_wait = expires_soon || is_learning && seen.uncompressed <= INLINE_MAX;
         }
         let verdict = self.compression.policy.judge(seen, is_wanted, round.ages);
         let state = match verdict {
             Verdict::Leave(state) => state,
-            Verdict::Decompress | Verdict::KeepEnds => State::Hot,
+            Verdict::KeepEnds => State::Hot,
             Verdict::Compress | Verdict::Release => State::Uncompressed,
         };
         if tag.state == State::Young && state != State::Young && !seen.has_nodes {
@@ -308,7 +318,7 @@ impl Keyspace {
             Verdict::Leave(_) => {}
             Verdict::Compress => self.compress(round.db, place, record, tag),
             Verdict::Release => _ = self.retag(round.db, place, record, None),
-            Verdict::Decompress | Verdict::KeepEnds => _ = self.retag(round.db, place, record, Some(tag)),
+            Verdict::KeepEnds => unreachable!("the value has no nodes"),
         }
     }
 
@@ -329,11 +339,9 @@ impl Keyspace {
     /// Goes on with the nodes of a list or stream, unless its key has gone or the node has no more room for uncompressed ones.
     fn go_on_within(&mut self, round: &mut Round, until_ns: u64, home: impl Fn(Slot) -> bool) {
         let Some((db, place, verdict, mut recoding)) = round.within.take() else { return };
-        let room = self.compression.policy.room();
+        let room = self.compression.policy.room;
         let found = home(place.slot).then(|| self.record_at(db, place)).flatten();
-        let may_go_on = recoding.kept < usize::MAX
-            || room == Room::Ample
-            || verdict != Verdict::Release && room.lets_values_grow();
+        let may_go_on = recoding.kept < usize::MAX || room.is_ample();
         let Some(record) = found.filter(|&record| may_go_on && record.is_tagged() && shape_of(record).1)
         else {
             return self.compression.policy.note_use();

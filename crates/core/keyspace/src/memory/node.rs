@@ -10,7 +10,7 @@ use super::{Arena, COMMON};
 use crate::adaptive;
 use crate::tally::NodeTally;
 use compression::Learner;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Tells the memories of the nodes in one process apart.
@@ -26,7 +26,8 @@ pub struct NodeMemory {
     adaptive: Arc<adaptive::Shared>,
     learner: Arc<Learner>,
     tally: NodeTally,
-    is_filled_by_copies: Arc<AtomicBool>,
+    /// See [`NodeMemory::last_copy_ms`]; 0 stands for none.
+    last_copy_ms: Arc<AtomicU64>,
 }
 
 #[derive(Default)]
@@ -46,7 +47,7 @@ impl Default for NodeMemory {
             adaptive: Arc::default(),
             learner: Arc::default(),
             tally: Arc::default(),
-            is_filled_by_copies: Arc::default(),
+            last_copy_ms: Arc::default(),
         }
     }
 }
@@ -82,15 +83,16 @@ impl NodeMemory {
         &self.learner
     }
 
-    /// See [`Keyspace::is_filled_by_copies`](crate::Keyspace::is_filled_by_copies).
-    pub(crate) fn is_filled_by_copies(&self) -> bool {
-        self.is_filled_by_copies.load(Ordering::Relaxed)
+    /// Returns about when the node has got its last copy, if copies [have filled it](crate::Keyspace::is_filled_by_copies).
+    pub(crate) fn last_copy_ms(&self) -> Option<u64> {
+        Some(self.last_copy_ms.load(Ordering::Relaxed)).filter(|&ms| ms != 0)
     }
 
-    /// Sets that. All cores do so in each turn, so only a change is written.
-    pub(crate) fn set_filled_by_copies(&self, is_so: bool) {
-        if self.is_filled_by_copies() != is_so {
-            self.is_filled_by_copies.store(is_so, Ordering::Relaxed);
+    /// Sets that. All cores do so in each turn, so only a change of a quarter of a second is written.
+    pub(crate) fn set_last_copy_ms(&self, ms: Option<u64>) {
+        let rounded = ms.map(|ms| ms | 255);
+        if self.last_copy_ms() != rounded {
+            self.last_copy_ms.store(rounded.unwrap_or(0), Ordering::Relaxed);
         }
     }
 

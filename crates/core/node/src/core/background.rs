@@ -132,8 +132,7 @@ impl Core {
         }
         self.count_operations(now_ms);
         if self.engine.keyspace.has_compression() {
-            let load = self.engine.facts().busy;
-            self.engine.keyspace.handle_compression_tick(now_ms, load);
+            self.engine.keyspace.handle_compression_tick(now_ms);
         }
         self.memory.look_at_system(&mut self.outbox);
         if self.has_memory_limit() || self.has_client_limit() {

@@ -6,25 +6,41 @@ use crate::control::ToAdmin;
 use crate::outbox::Outbox;
 use crate::waits::locks::Locks;
 use engine::Engine;
-use keyspace::{Room, Source};
+use keyspace::{Source, Usage};
 
-/// For so long after an eviction, a node counts as a full cache.
-const EVICTING_MS: u64 = 60_000;
+/// For so long a node remembers that it has evicted keys, or has found none to evict.
+const REMEMBERED_MS: u64 = 60_000;
 
 /// What a core knows of the room for uncompressed values.
 #[derive(Debug, Default)]
 pub(crate) struct ValueRoom {
     evicting_until_ms: u64,
+    lacks_victims_until_ms: u64,
 }
 
 impl ValueRoom {
     /// Notes that the core has evicted keys.
     pub fn handle_eviction(&mut self, engine: &Engine) {
-        self.evicting_until_ms = engine.now().unix_ms() + EVICTING_MS;
+        self.evicting_until_ms = engine.now().unix_ms() + REMEMBERED_MS;
+    }
+
+    /// Notes that the core would refuse writes. Returns whether it has counted on eviction, and so may have more to compress.
+    pub fn handle_refusal(&mut self, engine: &Engine) -> bool {
+        let has_counted = self.may_evict(engine);
+        self.lacks_victims_until_ms = engine.now().unix_ms() + REMEMBERED_MS;
+        has_counted && !self.may_evict(engine)
+    }
+
+    fn may_evict(&self, engine: &Engine) -> bool {
+        let has_victims = |victims: keyspace::Victims| {
+            !victims.only_volatile || engine.now().unix_ms() >= self.lacks_victims_until_ms
+        };
+        let is_limited = engine.settings().maxmemory != 0 && !engine.facts().replication.is_replica;
+        is_limited && engine.settings().victims.is_some_and(has_victims)
     }
 
     /// Tells the keyspace the room of a node whose keys take `used` bytes.
-    pub fn tell(&self, used: i64, engine: &mut Engine) {
+    pub fn tell(&self, used: i64, active_cores: u8, engine: &mut Engine) {
         let (process, replication) = (&engine.facts().process, &engine.facts().replication);
         let of_system =
             [process.container_memory, process.system_memory].into_iter().filter(|&bytes| bytes > 0).min();
@@ -33,14 +49,22 @@ impl ValueRoom {
             (0, Some(bytes)) => (process.rss as i64, (bytes / 4 * 3) as i64),
             (limit, _) => (used, limit as i64),
         };
-        let has_evicted = engine.settings().maxmemory != 0 && engine.now().unix_ms() < self.evicting_until_ms;
-        let slack = Room::slack(used, limit) / i64::from(engine.keyspace.setup().cores);
+        let (now_ms, may_evict) = (engine.now().unix_ms(), self.may_evict(engine));
+        let has_evicted = may_evict && now_ms < self.evicting_until_ms;
         let source = match () {
             () if replication.loading => Source::Load,
-            () if replication.is_replica => Source::Primary,
+            () if replication.is_replica && engine.config().replica_ignore_maxmemory() => Source::Primary,
             () => Source::Clients,
         };
-        engine.keyspace.set_room_for_values(Room::of(used, limit, has_evicted), slack, source);
+        engine.keyspace.set_usage(Usage {
+            used,
+            limit,
+            may_evict,
+            has_evicted,
+            source,
+            active_cores,
+            now_ms,
+        });
     }
 }
 

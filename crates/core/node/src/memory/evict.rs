@@ -23,8 +23,8 @@
 //! A volatile policy keeps *headroom* below the limit for the build of an index. No command is refused for that. When the victims have
 //! run out, the build pauses and gets no headroom, or each new key with an expiry would be evicted at once.
 //!
-//! While compression may still free memory, the node neither evicts nor refuses, until the leeway is used up. Nor does a cache begin to
-//! evict for copies that take a little more memory than their originals.
+//! While compression may still free memory, the node refuses no write and evicts no key for a copy, until the leeway is used up. Nor does a
+//! cache begin to evict for copies that take a little more memory than their originals.
 //!
 //! As in Redis, a node may be above its limit for a while: eviction that takes long is done in steps, beside the commands.
 

@@ -108,7 +108,7 @@ impl Memory {
     pub fn look_at_process(&mut self, engine: &mut Engine) {
         let (resident, limit) = (engine.facts().process.rss as i64, engine.settings().maxmemory as i64);
         let (facts, budget) = (&engine.facts().replication, &engine.facts().node.budget);
-        let backlog = facts.backlog.map_or(0, |(_, length)| length);
+        let backlog = facts.backlog_memory;
         let for_aof = facts.persistence.journal.as_ref().map_or(0, |journal| journal.buffered);
         // Evicting keys would not make any of this go sooner.
         let garbage = engine.keyspace.garbage_memory() as i64 * i64::from(self.active_cores);
@@ -148,7 +148,7 @@ impl Memory {
     pub fn make_room(&mut self, engine: &mut Engine, locks: &Locks, homes: &Homes, pushes: &mut Pushes) {
         engine.keyspace.follow_time();
         if engine.keyspace.has_compression() {
-            self.value_room.tell(self.used_by_node(engine) + self.eviction.unused(engine), engine);
+            self.tell_room_for_values(engine);
         }
         self.tell_limit(engine);
         if engine.settings().maxmemory == 0
@@ -160,7 +160,14 @@ impl Memory {
             return;
         }
         let step = self.eviction_step(engine, locks, homes);
-        let room = self.eviction.make_room(step);
+        let mut room = self.eviction.make_room(step);
+        if room.writes == Writes::AreRefused
+            && engine.keyspace.has_compression()
+            && self.value_room.handle_refusal(engine)
+        {
+            self.tell_room_for_values(engine);
+            room.writes = self.eviction.make_room(self.eviction_step(engine, locks, homes)).writes;
+        }
         if room.freed.is_some_and(|freed| freed > 0) {
             self.value_room.handle_eviction(engine);
         }
@@ -175,6 +182,11 @@ impl Memory {
         }
         engine.set_out_of_memory(self.system_is_short || room.writes == Writes::AreRefused);
         engine.set_eviction_behind(room.writes == Writes::Wait);
+    }
+
+    fn tell_room_for_values(&self, engine: &mut Engine) {
+        let used = self.used_by_node(engine) + self.eviction.unused(engine);
+        self.value_room.tell(used, self.active_cores, engine);
     }
 
     /// Tells the commands and the buffer budget what the keys leave of the limit.

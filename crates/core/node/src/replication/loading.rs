@@ -129,7 +129,11 @@ impl Loading {
     /// Stores entries until the budget is used up, or they are.
     fn store_entries(&mut self, budget: &mut usize, engine: &mut Engine) -> Result<(), LoadError> {
         let (settings, config) = (engine.settings(), engine.config());
-        let limits = Limits { string_bytes: MAX_STRING, ..value::limits(&settings.types, config) };
+        let limits = Limits {
+            string_bytes: MAX_STRING,
+            uncompressed_bytes: engine.keyspace.room_for_loading(),
+            ..value::limits(&settings.types, config)
+        };
         let keyspace::Setup { hash_seed, databases, .. } = engine.keyspace.setup();
         let (policy, now_ms) = (config.maxmemory_policy(), engine.now().unix_ms());
         let mut store =

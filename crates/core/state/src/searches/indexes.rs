@@ -455,7 +455,7 @@ pub(super) struct Keys<'a> {
 
 impl Documents for Keys<'_> {
     fn content(&self, key: &[u8]) -> Option<Content<'_>> {
-        let entry = self.keyspace.find(0, self.keyspace.locate(key), key)?;
+        let entry = self.keyspace.find_for_query(0, self.keyspace.locate(key), key)?;
         let content =
             content_of(entry, self.now_ms).filter(|_| entry.expiry().is_none_or(|at| at >= self.now_ms))?;
         match content {

@@ -2,7 +2,7 @@
 
 use super::{Keys, Value};
 use crate::draw::Draw;
-use keyspace::{Chunk, CompressionSettings, Gone, Room, Source, Training};
+use keyspace::{Chunk, CompressionSettings, Gone, Source, Training, Usage};
 
 impl Keys {
     /// Lets time pass, and takes steps of active expiry or lets it finish.
@@ -97,13 +97,17 @@ impl Keys {
     pub fn configure_compression(&mut self, draw: &mut Draw) {
         let (of_values, list_depth) = (draw.below(4) != 1, draw.pick(&[0, 0, 1, 2]));
         let settings = CompressionSettings { of_values, list_depth, is_test: of_values && draw.flag() };
-        let room =
-            draw.pick(&[Room::Ample, Room::Ample, Room::Scarce, Room::Tight, Room::Full, Room::Evicting]);
-        let (slack, source) =
-            (draw.size(1 << 24), draw.pick(&[Source::Clients, Source::Primary, Source::Load]));
+        let limit = 1 << 24;
+        let used = limit / 100 * draw.pick(&[0, 70, 85, 95, 101, 110]);
+        let (may_evict, has_evicted) = (draw.flag(), draw.flag());
+        let source = draw.pick(&[Source::Clients, Source::Primary, Source::Load]);
+        let usage =
+            Usage { used, limit, may_evict, has_evicted, source, active_cores: 1, now_ms: self.now_ms };
+        let do_replies_pile_up = draw.flag();
         for core in &mut self.cores.all {
             core.set_compression(settings);
-            core.set_room_for_values(room, slack as i64, source);
+            core.set_usage(usage);
+            core.set_replies_pile_up(do_replies_pile_up);
         }
     }
 
@@ -115,7 +119,7 @@ impl Keys {
             self.now_ms += pause_ms;
             for core in 0..self.cores.all.len() {
                 let (core, home) = self.cores.for_background(core);
-                core.handle_compression_tick(self.now_ms, 0.0);
+                core.handle_compression_tick(self.now_ms);
                 (0..turns).find(|_| !core.compress_some(home).has_more);
                 if let Some(training) = core.poll_training().filter(|_| trains && !draw.is_over()) {
                     Training::run(training);

@@ -157,7 +157,7 @@ impl Tree {
             node.open();
             let result = change(node);
             if is_compressed && is_inner {
-                node.recode(&Recoding::new(0, false, Effort::Thorough), &mut Compressor::default());
+                node.recode(&Recoding::new(0, false, Effort::Quick), &mut Compressor::default());
             }
             result
         })

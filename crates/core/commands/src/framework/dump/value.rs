@@ -55,6 +55,7 @@ pub fn limits(types: &TypeLimits, config: &Config) -> Limits {
         checksum_is_optional: false,
         compresses_lists: compression(config).is_on(),
         compresses_streams: compression(config).of_values,
+        uncompressed_bytes: 0,
     }
 }
 

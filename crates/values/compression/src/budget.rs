@@ -1,0 +1,157 @@
+//! How much of a core's time compression gets.
+//!
+//! ```text
+//!     credit   | in debt: short |  for reads only  |  spare: also for compressing  |
+//! ```
+//!
+//! 1. All its work gets a tenth of the time. Compressing takes only what reads leave. When reads alone take more, the core is *short*.
+//! 2. In turns that no commands have come before, the walk over the values gets three eighths more. It takes short slices, one in each
+//!    turn. So it gives way at once when clients become busy.
+//! 3. Work that a node cannot do without does not count. Writes pay for that, so that the walk frees memory faster than they take it. While
+//!    the node would have to refuse writes, the walk takes long slices.
+
+/// The time of a usual slice, of a hurried one, and of the longest, in nanoseconds.
+const SLICE_NS: u64 = 40_000;
+const HURRIED_NS: u64 = 1_000_000;
+const LONGEST_NS: u64 = 10_000_000;
+/// Time that was not used is kept for so long.
+const KEPT_MS: u64 = 200;
+/// The nanoseconds of a millisecond that all work gets, and those that the walk gets if the core has nothing else to do.
+const SHARE_NS: u64 = 100_000;
+const IDLE_NS: u64 = 375_000;
+/// The highest credit, and the highest debt.
+const MOST_NS: i64 = (KEPT_MS * SHARE_NS) as i64;
+/// A core has nothing else to do after so many turns without a command.
+const IDLE_TURNS: u8 = 3;
+/// What a byte of growth pays for.
+const NS_FOR_A_BYTE: u64 = 24;
+
+/// The time that a core may spend.
+#[derive(Debug, Default)]
+pub struct Budget {
+    credit_ns: i64,
+    idle_credit_ns: u64,
+    /// How many turns have to pass until the core counts as idle.
+    busy_turns: u8,
+    owed_ns: u64,
+    now_ms: u64,
+}
+
+impl Budget {
+    /// Takes the time.
+    #[inline]
+    pub fn handle_time(&mut self, now_ms: u64) {
+        let passed_ms = now_ms.abs_diff(std::mem::replace(&mut self.now_ms, now_ms)).min(KEPT_MS);
+        self.credit_ns = (self.credit_ns + (passed_ms * SHARE_NS) as i64).min(MOST_NS);
+        self.idle_credit_ns = (self.idle_credit_ns + passed_ms * IDLE_NS).min(KEPT_MS * IDLE_NS);
+    }
+
+    /// Notes that a command has run.
+    #[inline]
+    pub fn handle_command(&mut self) {
+        self.busy_turns = IDLE_TURNS;
+    }
+
+    /// Notes that a turn has ended.
+    pub fn handle_turn(&mut self) {
+        self.busy_turns = self.busy_turns.saturating_sub(1);
+    }
+
+    /// Returns whether reads take more than the budget.
+    #[inline]
+    pub fn is_short(&self) -> bool {
+        self.credit_ns < 0
+    }
+
+    /// Returns whether there is time to compress a value.
+    #[inline]
+    pub fn has_spare(&self) -> bool {
+        self.credit_ns > MOST_NS / 2
+    }
+
+    /// Notes that commands have caused so much work.
+    #[inline]
+    pub fn spend(&mut self, ns: u64) {
+        self.credit_ns = self.credit_ns.saturating_sub_unsigned(ns).max(-MOST_NS);
+    }
+
+    /// Rule 3: notes that the keys have grown by so many bytes.
+    pub fn handle_growth(&mut self, bytes: u64) {
+        self.owed_ns = self.owed_ns.saturating_add(bytes.saturating_mul(NS_FOR_A_BYTE));
+    }
+
+    fn has_idle_time(&self) -> bool {
+        self.idle_credit_ns > 0 && !self.is_short()
+    }
+
+    /// Returns whether one of the next turns will get time for the walk, unless commands come.
+    pub fn has_time_left(&self, is_hurried: bool) -> bool {
+        self.has_idle_time() || self.slice_ns(is_hurried) > 0
+    }
+
+    /// Returns the nanoseconds that the walk gets in this turn.
+    pub fn slice_ns(&self, is_hurried: bool) -> u64 {
+        let own = match () {
+            () if is_hurried => HURRIED_NS,
+            () if self.has_spare() || self.busy_turns == 0 && self.has_idle_time() => SLICE_NS,
+            () => 0,
+        };
+        own.max(self.owed_ns.min(LONGEST_NS))
+    }
+
+    /// Notes that a step of the walk has taken so much time.
+    pub fn handle_step(&mut self, ns: u64, is_hurried: bool) {
+        match () {
+            () if is_hurried || self.owed_ns > 0 => self.owed_ns = self.owed_ns.saturating_sub(ns),
+            () if self.busy_turns == 0 && self.has_idle_time() => {
+                self.idle_credit_ns = self.idle_credit_ns.saturating_sub(ns)
+            }
+            () => self.spend(ns),
+        }
+    }
+
+    /// Notes that the walk has nothing to do.
+    pub fn handle_idle(&mut self) {
+        self.owed_ns = 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the percent of the time that the walk gets beside reads that take so many, and whether the core is short then.
+    fn share(is_busy: bool, reads_percent: u64, growth: u64) -> (u64, bool) {
+        let (mut budget, mut spent) = (Budget::default(), 0);
+        for now_ms in 1_000..11_000 {
+            budget.handle_time(now_ms);
+            budget.spend(reads_percent * 10_000);
+            budget.handle_growth(growth / 1000);
+            for _ in 0..20 {
+                if is_busy {
+                    budget.handle_command();
+                }
+                budget.handle_turn();
+                let slice = budget.slice_ns(false);
+                budget.handle_step(slice, false);
+                spent += if now_ms >= 6_000 { slice } else { 0 };
+            }
+        }
+        ((spent + 25_000_000) / 50_000_000, budget.is_short())
+    }
+
+    #[test]
+    fn compressing_gets_what_reads_leave_of_a_tenth() {
+        assert_eq!([0, 6, 12].map(|reads| share(true, reads, 0)), [(10, false), (4, false), (0, true)]);
+    }
+
+    #[test]
+    fn an_idle_core_gives_more_unless_it_is_short() {
+        assert!(matches!([0, 12].map(|reads| share(false, reads, 0).0), [47..=50, 0]));
+    }
+
+    #[test]
+    fn writes_pay_for_the_memory_that_they_need() {
+        assert_eq!(share(true, 12, 25_000_000).0, 60);
+    }
+}
