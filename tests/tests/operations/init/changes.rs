@@ -212,6 +212,8 @@ fn a_cache_has_its_own_ports_secrets_and_limit_and_follows_the_hosts() {
             "appendonly",
             "sync-commit",
         ];
+        let compress = ["ringslot.conf", "cache.conf"].map(|file| set_up.value(file, "value-compression"));
+        assert_eq!(compress, ["", "yes"]);
         let values = |file| names.map(|name| set_up.value(file, name)).join(" ");
         assert_eq!(values("ringslot.conf"), "7000 6380 9121 50% noeviction yes yes");
         assert_eq!(values("cache.conf"), "7100 6480 9221 20% allkeys-adaptive no ");

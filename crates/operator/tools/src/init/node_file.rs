@@ -156,14 +156,13 @@ fn cache(layout: &Layout<'_>, node: &Node<'_>) -> String {
          appendonly no\n\
          save \"\"\n\
          maxmemory {}\n\
-         maxmemory-policy allkeys-adaptive\n",
+         maxmemory-policy allkeys-adaptive\n\
+         # It holds more keys with compression, which gets a tenth of a busy core's time.\n\
+         value-compression yes\n",
         layout.maxmemory()
     );
     if layout.is_cluster() {
         text += "# If all copies are lost, the cache begins empty, and waits for no operator.\ncluster-replace-lost-shards yes\n";
-    }
-    if layout.options.compress {
-        text += "value-compression yes\n";
     }
     text.extend(
         node.is_witness.then_some(1).or(layout.options.cores).map(|cores| format!("cores {cores}\n")),

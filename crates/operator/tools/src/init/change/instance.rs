@@ -67,7 +67,7 @@ pub struct Options {
     /// Do not wait for the replicas and the disk
     #[arg(long, conflicts_with = "cache")]
     no_sync_commit: bool,
-    /// Compress values that are seldom used
+    /// Compress values that are seldom used, as a cache always does
     #[arg(long)]
     compress: bool,
     /// The cores of each new node [default: by the processors of its host]
