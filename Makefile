@@ -477,7 +477,7 @@ bench: ## Compare throughput, latency, CPU time and memory with every installed 
 	cargo build --release --locked --bin ringslot
 	export RINGSLOT_BIN="$(TARGET)/release/ringslot"
 	$(if $(BENCH_ARGS),benches/run $(BENCH_ARGS),benches/run clients && benches/run shipped --only-replicated --cores 0 \
-	    && benches/run data-sets && benches/run shapes)
+	    && benches/run data-sets && benches/run shapes && benches/run compression-commands)
 
 .PHONY: bench-all
 bench-all: bench node bench-python ## Add CPU time under 30 loads, jobs, cores, further types, compression and the mirror; over an hour, and downloads a model

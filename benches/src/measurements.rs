@@ -39,6 +39,7 @@ mod latency {
 mod memory {
     pub mod bgsave;
     pub mod compression;
+    pub mod compression_commands;
     pub mod compression_misses;
     pub mod data_sets;
     pub mod hits;
@@ -86,6 +87,7 @@ pub enum Measurement {
     DataSets(memory::data_sets::Options),
     Shapes(memory::shapes::Options),
     Compression(memory::compression::Options),
+    CompressionCommands(memory::compression_commands::Options),
     CompressionMisses(memory::compression_misses::Options),
     KeyMemory(memory::key_memory::Options),
     Bgsave(memory::bgsave::Options),
@@ -133,6 +135,7 @@ impl Measurement {
             Measurement::DataSets(options) => memory::data_sets::run(options),
             Measurement::Shapes(options) => memory::shapes::run(options),
             Measurement::Compression(options) => memory::compression::run(options),
+            Measurement::CompressionCommands(options) => memory::compression_commands::run(options),
             Measurement::CompressionMisses(options) => memory::compression_misses::run(options),
             Measurement::KeyMemory(options) => memory::key_memory::run(options),
             Measurement::Bgsave(options) => memory::bgsave::run(options),

@@ -31,10 +31,10 @@ pub struct Options {
     #[arg(long, default_value_t = 5.0, value_parser = decimal)]
     times: f64,
     /// Number of GETs
-    #[arg(long, default_value_t = 3_000_000, value_parser = positive)]
+    #[arg(long, default_value_t = 1_500_000, value_parser = positive)]
     requests: usize,
     /// The most GETs a second
-    #[arg(long, default_value_t = 30_000.0, value_parser = decimal)]
+    #[arg(long, default_value_t = 10_000.0, value_parser = decimal)]
     rate: f64,
 }
 
