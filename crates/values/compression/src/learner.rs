@@ -45,11 +45,11 @@ pub(crate) fn mix(number: u64) -> u64 {
 /// How soon a node needs a dictionary for new data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// It can wait after attempts that have gained nothing.
+    /// The node can wait after attempts that have gained nothing.
     Usual,
-    /// It is short of memory.
+    /// The node is short of memory.
     Pressing,
-    /// It is loading, and tries again each time that its data has doubled.
+    /// The node is loading, and tries again each time that its data has doubled.
     Loading,
 }
 

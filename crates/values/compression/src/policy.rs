@@ -5,7 +5,7 @@
 //!                   '-------------------+--> hot <--- costly to read, or changed in part ---'
 //! ```
 //!
-//! The rules stand in docs/internals/compression.md. `heat.rs`, `room.rs` and `budget.rs` have their figures.
+//! The rules stand in docs/reference/memory.md. `heat.rs`, `room.rs` and `budget.rs` have their figures.
 
 use crate::budget::Budget;
 use crate::codec::{LONGEST, decompression_ns};
@@ -45,7 +45,7 @@ pub enum State {
     Young,
     /// A round has passed it since.
     Uncompressed,
-    /// It stays uncompressed while it is warm.
+    /// The value stays uncompressed while it is warm.
     Hot,
     /// It has not shrunk enough.
     Incompressible,

@@ -10,14 +10,14 @@
 /// What a node does at its limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AtLimit {
-    /// It refuses writes, or is loading.
+    /// The node refuses writes, or is loading.
     #[default]
     Refuses,
-    /// It is a replica, and has to be as fast as its primary. It may take a sixteenth more for that.
+    /// The node is a replica, and has to be as fast as its primary. It may take a sixteenth more for that.
     Follows,
-    /// It evicts keys.
+    /// The node evicts keys.
     Evicts,
-    /// It is a cache that copies have filled. It evicts keys only when it has compressed all that is not hot.
+    /// The node is a cache that copies have filled. It evicts keys only when it has compressed all that is not hot.
     KeepsCopies,
 }
 

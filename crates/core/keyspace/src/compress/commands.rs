@@ -24,9 +24,9 @@ const WAITING_KEPT: usize = 1024;
 /// Why a command has looked a value up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// It reads the value.
+    /// The command reads the value.
     Read,
-    /// It may replace the value without reading it.
+    /// The command may replace the value without reading it.
     Write,
 }
 

@@ -1,7 +1,7 @@
 //! The rounds of a core over its values.
 //!
 //! 1. A round *ages* the values if the last such round began [`ROUND_MS`] ago. A round for samples, for a new dictionary or for a
-//!    full node begins at once.
+//!    node that must compress begins at once.
 //! 2. A step ends when its estimated time is used up. A list or a stream may take many steps.
 //! 3. There is no round while nothing can have changed. A slot that is lent waits for the next one.
 
