@@ -57,14 +57,17 @@ pub fn boot_us() -> u64 {
 
 /// Returns the CPU time of the calling thread on the real machine, in nanoseconds. This takes a system call.
 pub fn thread_cpu_ns() -> u64 {
-    let at = clock_gettime(ClockId::ThreadCPUTime);
-    at.tv_sec as u64 * 1_000_000_000 + at.tv_nsec as u64
+    read_ns(ClockId::ThreadCPUTime)
 }
 
 /// Reads a clock of the real machine, in microseconds.
 pub(crate) fn read_us(clock: ClockId) -> u64 {
+    read_ns(clock) / 1_000
+}
+
+fn read_ns(clock: ClockId) -> u64 {
     let at = clock_gettime(clock);
-    at.tv_sec as u64 * 1_000_000 + at.tv_nsec as u64 / 1_000
+    at.tv_sec as u64 * 1_000_000_000 + at.tv_nsec as u64
 }
 
 #[cfg(test)]

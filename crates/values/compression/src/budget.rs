@@ -24,7 +24,7 @@ const MOST_NS: i64 = (KEPT_MS * SHARE_NS) as i64;
 /// A core has nothing else to do after so many turns without a command.
 const IDLE_TURNS: u8 = 3;
 /// What a byte of growth pays for.
-const NS_FOR_A_BYTE: u64 = 24;
+const NS_FOR_A_BYTE: u64 = 40;
 
 /// The time that a core may spend.
 #[derive(Debug, Default)]
@@ -110,8 +110,8 @@ impl Budget {
         }
     }
 
-    /// Notes that the walk has nothing to do.
-    pub fn handle_idle(&mut self) {
+    /// Forgets what writes have paid for, because the walk need not free memory.
+    pub fn drop_owed(&mut self) {
         self.owed_ns = 0;
     }
 }
@@ -152,6 +152,6 @@ mod tests {
 
     #[test]
     fn writes_pay_for_the_memory_that_they_need() {
-        assert_eq!(share(true, 12, 25_000_000).0, 60);
+        assert_eq!(share(true, 12, 15_000_000).0, 60);
     }
 }

@@ -66,10 +66,10 @@ impl Effort {
     /// Returns about how many nanoseconds it takes to compress so many bytes.
     fn ns(self, len: usize) -> u64 {
         let for_a_byte = match self {
-            Effort::Quick => 4,
-            Effort::Thorough => 10,
+            Effort::Quick => 6,
+            Effort::Thorough => 15,
         };
-        1_500 + for_a_byte * len as u64
+        3_000 + for_a_byte * len as u64
     }
 }
 

@@ -18,6 +18,9 @@ pub struct Heat {
 }
 
 impl Heat {
+    /// The heat of a value that is hot.
+    pub const HOT: Heat = Heat { level: HOT, is_used: true };
+
     /// Returns the heat after a use that costs so much. `random` is any number, all equally likely.
     #[inline]
     pub fn used(self, cost_ns: u64, random: u8) -> Heat {

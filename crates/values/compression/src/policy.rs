@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     written --> young --a round--> uncompressed --a round--> compressed, or incompressible
-//!                   '-------------------+--> hot <--- costly to read, or changed in part ---'
+//!                   '-------------------+--> hot <--- costly to use, or changed in part ----'
 //! ```
 //!
 //! The rules stand in docs/reference/memory.md. `heat.rs`, `room.rs` and `budget.rs` have their figures.
@@ -159,6 +159,14 @@ impl Policy {
         let read = if seen.has_nodes { seen.uncompressed.min(NODE) } else { seen.uncompressed };
         let is_short = self.budget.is_short() || self.settings.is_test && random < 64;
         seen.heat.used(if is_short && seen.heat.is_used { u64::MAX } else { decompression_ns(read) }, random)
+    }
+
+    /// Returns the heat of a value that replaces one in this state. Compressing a value that is written again and again is wasted, so
+    /// only a core with time to spare does that.
+    #[inline]
+    pub fn heat_after_replacing(&self, old: State, heat: Heat) -> Heat {
+        let is_wasted = old == State::Young && self.is_eager() && !self.must_compress();
+        if is_wasted && !self.budget.has_spare() { Heat::HOT } else { heat }
     }
 
     /// Returns whether a value may become hot, and counts it then.

@@ -8,14 +8,14 @@ use crate::keyspace::Keyspace;
 use crate::place::{Place, hash};
 use crate::record::{Draft, Record, Tag};
 use crate::value::{INLINE_MAX, ValueType};
-use compression::{Seen, State, Verdict, decompression_ns, estimated_ns};
+use compression::{Seen, Settings, State, Verdict, decompression_ns, estimated_ns};
 use datatypes::stored::Recoding;
 use slot::Slot;
 use std::cell::RefCell;
 
 /// A command pays for the nodes of a list or stream with so many nanoseconds, and so many more for each byte that it has added.
-const NODES_NS: u64 = 200_000;
-const NODES_NS_FOR_A_BYTE: u64 = 16;
+const NODES_NS: u64 = 300_000;
+const NODES_NS_FOR_A_BYTE: u64 = 24;
 /// So many values of a command may wait for its end.
 const MOST_WAITING: usize = 16;
 /// A longer list of waiting keys is not kept.
@@ -143,7 +143,12 @@ impl Keyspace {
     ) -> Record {
         self.memory.decompressed.clear();
         let counts = |tag: &Tag| tag.state != State::Incompressible;
-        let Some(mut tag) = record.tag().filter(counts) else { return record };
+        let Some(old) = record.tag().filter(counts) else { return record };
+        if old.state == State::Hot && old.heat.is_hot() && !shape_of(record).1 {
+            self.compression.policy.note_use();
+            return record;
+        }
+        let mut tag = old;
         let Some(mut seen) = self.look_at(record, tag) else { return record };
         let has_compressed = tag.state == State::Compressed || seen.stored < seen.uncompressed;
         if has_compressed {
@@ -156,7 +161,9 @@ impl Keyspace {
         if seen.heat.is_hot() && !matches!(tag.state, State::Hot | State::Compressed) && policy.admit(&seen) {
             tag.state = State::Hot;
         }
-        record.set_tag(tag);
+        if tag != old {
+            record.set_tag(tag);
+        }
         if !has_compressed {
             return record;
         }
@@ -195,25 +202,30 @@ impl Keyspace {
     pub(crate) fn note_written(&mut self, db: u16, slot: Slot, record: Record) {
         let is_changing_part = std::mem::take(&mut self.compression.commands.is_changing_part);
         let Some(mut tag) = record.tag().filter(|tag| tag.state != State::Compressed) else { return };
-        let Some(seen) = self.look_at(record, tag) else { return };
-        self.review_room();
-        let ((is_list, _), seed, used) = (shape_of(record), self.setup().hash_seed, self.own_memory());
+        let used = self.own_memory();
         let super::Compression { policy, commands, is_storing_copy, has_got_copy, .. } =
             &mut self.compression;
-        let grown =
-            (used - std::mem::replace(&mut commands.used_at_write, used)).clamp(0, seen.stored as i64);
+        let grown = (used - std::mem::replace(&mut commands.used_at_write, used)).max(0) as usize;
         *has_got_copy |= *is_storing_copy && !commands.has_taken;
+        let Settings { list_depth, is_test, .. } = policy.settings();
+        let has_depth = list_depth > 0 && shape_of(record).0;
+        // A hot value has no new node to compress unless it has grown.
+        if tag.state == State::Hot && tag.heat.is_warm() && grown == 0 && !has_depth && !is_test {
+            return policy.note_use();
+        }
+        let Some(seen) = self.look_at(record, tag) else { return };
+        self.review_room();
+        let (seed, grown) = (self.setup().hash_seed, grown.min(seen.stored));
+        let super::Compression { policy, commands, is_storing_copy, .. } = &mut self.compression;
         let is_part = !*is_storing_copy && (is_changing_part || seen.has_nodes);
         if is_part {
             tag.heat = tag.heat.warmed();
         }
         let is_hot = tag.state == State::Hot || (is_part || tag.heat.is_hot()) && policy.admit(&seen);
-        let is_hot = is_hot && !policy.settings().is_test;
+        let is_hot = is_hot && !is_test;
         record.set_tag(Tag { state: if is_hot { State::Hot } else { State::Young }, ..tag });
-        let has_depth = is_list && policy.settings().list_depth > 0;
-        // A long value has no new node to compress unless it has grown.
         if is_hot && (grown == 0 || policy.is_kept_whole(&seen)) && !has_depth {
-            return policy.count_as_hot(grown as usize);
+            return policy.count_as_hot(grown);
         }
         // A change that has found no room for the whole value must not leave it so.
         let is_forced = policy.must_compress() || is_part && !is_hot;

@@ -141,10 +141,12 @@ impl Compression {
         if !(has_compressed || is_candidate && (self.is_wanted(is_list) || must_not_grow)) {
             return None;
         }
-        let old = old.unwrap_or(Tag::new(State::Young));
+        let Some(old) = old else { return Some(Tag::new(State::Young)) };
+        let heat = self.policy.heat_after_replacing(old.state, old.heat);
         // On a full node, a value must not grow when it loses a part.
         let effort = if self.policy.room.is_full() { old.effort } else { Effort::Quick };
-        Some(Tag { state: if old.state == State::Hot { State::Hot } else { State::Young }, effort, ..old })
+        let state = if old.state == State::Hot { State::Hot } else { State::Young };
+        Some(Tag { state, heat, effort, ..old })
     }
 }
 

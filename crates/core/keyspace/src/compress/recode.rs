@@ -8,7 +8,9 @@ use crate::place::Place;
 use crate::record::{Boxed, Draft, Header, Record, Tag};
 use crate::value::{INLINE_MAX, NewValue, ValueRef};
 use compression::{Dictionary, DictionaryId, Effort, Seen, State, Verdict};
+use datatypes::list::ListRef;
 use datatypes::stored::{Nodes, Recoding};
+use datatypes::stream::StreamRef;
 use slot::Slot;
 use std::sync::Arc;
 
@@ -19,13 +21,18 @@ impl Keyspace {
     /// Returns what the policy has to know of a value, if that can be compressed. A round adds what only it needs.
     #[inline]
     pub(super) fn look_at(&self, record: Record, tag: Tag) -> Option<Seen> {
-        let (entry, (_, has_nodes)) = (record.entry(), shape_of(record));
-        let (uncompressed, stored) = match (record.header(), record.is_boxed().then(|| entry.value())) {
-            _ if has_nodes => (entry.uncompressed_memory(), entry.memory()),
-            (Some(header), _) => (header.len, entry.untagged().len()),
-            (None, Some(ValueRef::Str(string))) => (string.bytes.len(), string.bytes.len()),
-            (None, Some(_)) => return None,
-            (None, None) => (entry.untagged().len(), entry.untagged().len()),
+        let entry = record.entry();
+        let (stored, saved) = match record.is_boxed().then(|| entry.value()) {
+            None => (entry.untagged().len(), None),
+            Some(ValueRef::Str(string)) => (string.bytes.len(), None),
+            Some(ValueRef::List(ListRef::Large(list))) => (list.memory(), Some(list.savings().saved())),
+            Some(ValueRef::Stream(StreamRef::Large(it))) => (it.memory(), Some(it.savings().saved())),
+            Some(_) => return None,
+        };
+        let (uncompressed, has_nodes) = match saved {
+            Some(saved) => (stored + saved, true),
+            None if tag.state == State::Compressed => (record.header()?.len, false),
+            None => (stored, false),
         };
         (has_nodes || tag.state == State::Compressed || self.compression.compressor.takes(uncompressed))
             .then_some(Seen {

@@ -166,6 +166,17 @@ fn a_saturated_cache_spends_a_tenth_of_its_time_whatever_its_commands() {
 
 #[test]
 #[cfg_attr(miri, ignore = "zstd is C")]
+fn a_saturated_cache_stops_compressing_values_that_are_written_again_and_again() {
+    let mut node = Node::with_sessions(20_000);
+    let load =
+        |node: &mut Node, number: u64| node.set(&format!("session:{}", number % 20_000), &session(number));
+    node.saturate(400_000, load);
+    let (ns, values) = (node.saturate(100_000, load), node.keys.compressed().values);
+    assert!(ns < 30 && values < 1_000, "{ns} ns of each microsecond, and {values} compressed values");
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
 fn a_single_pass_over_a_full_cache_leaves_it_compressed() {
     let mut node = Node::with_sessions(50_000);
     let mut next = 0..;
@@ -288,7 +299,7 @@ fn a_load_compresses_nothing_while_there_is_room_and_each_value_once_without() {
     assert!(matches!(load(LIMIT / 2, 20_000), (_, 0, 1)));
     let (ns, values, _) = load(0, 40_000);
     let of_trainings = 2 * 100_000_000;
-    assert!(values == 60_000 && ns < 60_000 * 2_500 + of_trainings, "{ns} ns for {values} values");
+    assert!(values == 60_000 && ns < 60_000 * 4_500 + of_trainings, "{ns} ns for {values} values");
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl Keyspace {
         let is_hurried = is_pressed && room.is_full() || is_loading && is_sampling;
         match is_pressed {
             true => budget.handle_growth((before - walk.used_then).max(0) as u64),
-            false => budget.handle_idle(),
+            false => budget.drop_owed(),
         }
         walk.used_then = before;
         budget.handle_turn();
@@ -153,7 +153,7 @@ impl Keyspace {
             };
         }
         let Some(mut round) = walk.round.take().or_else(|| self.begin_round(is_pressed)) else {
-            self.compression.policy.budget.handle_idle();
+            self.compression.policy.budget.drop_owed();
             return Stepped::default();
         };
         let begun_ns = self.compression.compressor.cost_ns;
