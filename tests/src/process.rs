@@ -16,6 +16,12 @@ pub fn resident_bytes(pid: u32) -> u64 {
     status_bytes(pid, "VmRSS:")
 }
 
+/// Returns the part of these that is not mapped from a file, such as the program's code.
+#[track_caller]
+pub fn private_bytes(pid: u32) -> u64 {
+    status_bytes(pid, "RssAnon:")
+}
+
 /// Returns the most bytes that a process has ever had in memory.
 #[track_caller]
 pub fn peak_resident_bytes(pid: u32) -> u64 {

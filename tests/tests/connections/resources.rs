@@ -46,6 +46,19 @@ fn client_field(client: &mut Client, name: &str, field: &str) -> Option<u64> {
 // --- memory ---------------------------------------------------------------------------------------
 
 #[test]
+fn a_small_node_takes_little_more_than_its_data() {
+    let server = Setup::subject(2).start();
+    let mut client = server.client();
+    let empty = process::private_bytes(server.pid());
+    for number in 0..40_000 {
+        client.call(&["SET", &format!("key:{number}"), &"v".repeat(number * 7 % 1500)]).ok();
+    }
+    let beside = process::private_bytes(server.pid()).saturating_sub(used_memory(&mut client));
+    println!("{empty} private bytes when empty, and {beside} beside 30 MB of data");
+    assert!(empty < 10 * MIB && beside < 20 * MIB, "{empty} and {beside} private bytes");
+}
+
+#[test]
 fn an_idle_core_costs_less_than_five_mib() {
     const CORES: u64 = 16;
     let resident = |cores: u64| {
