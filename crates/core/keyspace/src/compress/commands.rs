@@ -216,7 +216,7 @@ impl Keyspace {
         let Some(seen) = self.look_at(record, tag) else { return };
         self.review_room();
         let (seed, grown) = (self.setup().hash_seed, grown.min(seen.stored));
-        let super::Compression { policy, commands, is_storing_copy, .. } = &mut self.compression;
+        let super::Compression { policy, commands, is_storing_copy, new_bytes, .. } = &mut self.compression;
         let is_part = !*is_storing_copy && (is_changing_part || seen.has_nodes);
         if is_part {
             tag.heat = tag.heat.warmed();
@@ -224,6 +224,10 @@ impl Keyspace {
         let is_hot = tag.state == State::Hot || (is_part || tag.heat.is_hot()) && policy.admit(&seen);
         let is_hot = is_hot && !is_test;
         record.set_tag(Tag { state: if is_hot { State::Hot } else { State::Young }, ..tag });
+        // A round tells the learner only of the values that it finds young.
+        if is_hot && !seen.has_nodes {
+            *new_bytes += if tag.state == State::Hot { grown } else { seen.uncompressed } as u64;
+        }
         if is_hot && (grown == 0 || policy.is_kept_whole(&seen)) && !has_depth {
             return policy.count_as_hot(grown);
         }

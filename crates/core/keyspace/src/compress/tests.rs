@@ -225,6 +225,20 @@ fn a_value_that_is_changed_in_part_stays_uncompressed_unless_writes_would_be_ref
 
 #[test]
 #[cfg_attr(miri, ignore = "zstd is C")]
+fn values_that_are_written_in_parts_get_a_dictionary() {
+    let mut node = Node::new(ON);
+    node.rounds(3);
+    for number in 0..5_000 {
+        let name = format!("session:{number}");
+        node.set(&name, &session(number));
+        _ = node.command(&name, |view, key| view.write_range(key, 0, b"{"));
+    }
+    node.rounds(6);
+    assert_eq!((node.keys.compressed().values, node.keys.dictionaries()), (5_000, 1));
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
 fn a_node_with_little_room_makes_a_small_part_of_its_values_hot() {
     for source in [Source::Clients, Source::Primary] {
         let mut node = Node::new(ON);
