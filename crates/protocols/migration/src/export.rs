@@ -15,9 +15,12 @@
 //!
 //! Not here: the keys of the snapshot, which the shell sends between the cut and [`Export::handle_snapshot_end`].
 
+mod unsent;
+
 use crate::{CANCELLED, Job, Progress, State, Step};
 use resp::{Login, for_each_command, write_command};
 use std::collections::VecDeque;
+use unsent::Unsent;
 
 /// How often the target gets an ACK.
 const ACK_MS: u64 = 1_000;
@@ -41,6 +44,8 @@ pub struct Limits {
     pub soft_bytes: u64,
     /// See `soft_bytes`.
     pub soft_ms: u64,
+    /// If more bytes of writes wait, they are compressed. The limits above count what they take then.
+    pub uncompressed_bytes: Option<u64>,
 }
 
 /// What the shell has to do, in this order.
@@ -70,7 +75,7 @@ pub struct Export {
     /// The commands that change libraries of functions. They are sent before the keys, or before the end of the writes.
     loads: Vec<u8>,
     /// Writes that are not handed to the shell yet.
-    writes: Vec<u8>,
+    writes: Unsent,
     /// Bytes that the shell has got and not written.
     in_flight: u64,
     above_soft_since_ms: Option<u64>,
@@ -93,7 +98,7 @@ impl Export {
             limits,
             input: Vec::new(),
             loads: Vec::new(),
-            writes: Vec::new(),
+            writes: Unsent::new(),
             in_flight: 0,
             above_soft_since_ms: None,
             held_since_ms: None,
@@ -227,7 +232,7 @@ impl Export {
     /// Takes whole commands that have changed the slots after the cut.
     pub fn handle_writes(&mut self, now_ms: u64, commands: &[u8]) {
         if self.wants_writes() {
-            self.writes.extend_from_slice(commands);
+            self.writes.push(commands, self.limits.uncompressed_bytes);
             self.look_at_unsent(now_ms);
         }
     }
@@ -241,8 +246,10 @@ impl Export {
     /// Notes that the writes to the slots are held, and that all earlier ones have been handled.
     pub fn handle_held(&mut self, now_ms: u64) {
         if self.job.state == State::WaitingToPause {
-            self.writes.append(&mut self.loads);
-            self.send_writes();
+            self.writes.push(&std::mem::take(&mut self.loads), None);
+            while self.writes.len() > 0 {
+                self.send_writes();
+            }
             self.send(&Step::Paused);
             self.job.set_state(State::FailoverPaused, now_ms);
         }
@@ -365,9 +372,9 @@ impl Export {
             return;
         }
         let Limits { hard_bytes, soft_bytes, soft_ms, unsent_at_pause, .. } = self.limits;
-        let unsent = self.writes.len() as u64 + self.in_flight;
+        let (unsent, memory) = (self.writes.len() + self.in_flight, self.writes.memory() + self.in_flight);
         self.job.remaining_bytes = unsent;
-        let reaches = |limit: u64| limit != 0 && unsent >= limit;
+        let reaches = |limit: u64| limit != 0 && memory >= limit;
         self.above_soft_since_ms = reaches(soft_bytes).then(|| self.above_soft_since_ms.unwrap_or(now_ms));
         if reaches(hard_bytes)
             || self.above_soft_since_ms.is_some_and(|since| now_ms.saturating_sub(since) > soft_ms)
@@ -409,7 +416,7 @@ impl Export {
     }
 
     fn send_writes(&mut self) {
-        let writes = std::mem::take(&mut self.writes);
+        let writes = self.writes.take();
         self.send_bytes(writes);
     }
 

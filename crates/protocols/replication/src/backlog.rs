@@ -22,7 +22,7 @@ const SMALLEST_BLOCK: u64 = 16 << 10;
 const LARGEST_BLOCK: u64 = LONGEST as u64;
 /// A call compresses blocks for about so many nanoseconds: more for each byte that has come since the last one, up to a limit.
 const COMPRESSING_NS: RangeInclusive<u64> = 500_000..=20_000_000;
-const NS_FOR_A_BYTE: u64 = 8;
+const NS_FOR_A_BYTE: u64 = 12;
 /// So many compressed blocks that were read last keep their bytes, one for each replica that is behind.
 const OPEN_BLOCKS: usize = 8;
 
@@ -144,12 +144,13 @@ impl Backlog {
     }
 
     /// Returns how many bytes compression saves in the blocks from this offset on.
-    pub(crate) fn saved_from(&self, from: u64) -> u64 {
+    pub fn saved_from(&self, from: u64) -> u64 {
         let before = self.blocks.iter().take_while(|block| block.start < from.min(self.compressed_until));
         if from < self.compressed_until { self.saved - before.map(Block::saved).sum::<u64>() } else { 0 }
     }
 
-    pub(crate) fn append(&mut self, mut bytes: &[u8]) {
+    /// Adds bytes at the end.
+    pub fn append(&mut self, mut bytes: &[u8]) {
         self.new += bytes.len() as u64;
         while !bytes.is_empty() {
             let Some(last) = self.blocks.back_mut().and_then(Block::with_room) else {
@@ -165,7 +166,8 @@ impl Backlog {
         }
     }
 
-    pub(crate) fn trim(&mut self, needed: u64) {
+    /// Rules 1 and 2: drops what it need not keep, except for the bytes from `needed` on.
+    pub fn trim(&mut self, needed: u64) {
         while let Some(block) = self.blocks.front() {
             let bytes = block.len();
             if self.len - bytes < self.size || block.start + bytes > needed {
@@ -183,7 +185,7 @@ impl Backlog {
     }
 
     /// Rule 3: compresses some of the blocks that lie more than so many bytes before the end.
-    pub(crate) fn compress_some(&mut self, but_last: u64) {
+    pub fn compress_some(&mut self, but_last: u64) {
         let (mut compressor, until) = (Compressor::default(), self.first + self.len.saturating_sub(but_last));
         let owed_ns = std::mem::take(&mut self.new).saturating_mul(NS_FOR_A_BYTE);
         let most_ns = owed_ns.clamp(*COMPRESSING_NS.start(), *COMPRESSING_NS.end());

@@ -8,6 +8,7 @@ const LIMITS: Limits = Limits {
     hard_bytes: 1 << 20,
     soft_bytes: 1 << 19,
     soft_ms: 500,
+    uncompressed_bytes: None,
 };
 const WRITE: &[u8] = b"*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n";
 

@@ -17,7 +17,7 @@ use super::hub::cores::Cores;
 use super::hub::env::{Env, Peer, Peers};
 use super::hub::operations::Operation;
 use super::log::Log;
-use super::replication::Replication;
+use super::replication::{Replication, uncompressed_lag};
 use super::snapshot::{Item, Plan, Purpose, Snapshots, Way};
 use crate::messages::{ForExports, ToBus};
 use apply::slot_reader::{SlotReader, Unreadable};
@@ -369,6 +369,7 @@ impl Exports {
             hard_bytes: output.hard_bytes,
             soft_bytes: output.soft_bytes,
             soft_ms: u64::from(output.soft_seconds) * 1000,
+            uncompressed_bytes: uncompressed_lag(&config),
         }
     }
 }

@@ -33,10 +33,13 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// So many bytes may wait for a replica beyond the backlog before `value-compression` applies to them.
-const UNCOMPRESSED_LAG: u64 = 8 << 20;
 /// Most bytes of the stream that are sent at once.
 const PIECE: usize = 256 << 10;
+
+/// Returns how many bytes may wait for a replica, or for the target of a migration, before the others are compressed.
+pub fn uncompressed_lag(config: &config::Config) -> Option<u64> {
+    if config.compress_everything() { Some(0) } else { config.value_compression().then_some(8 << 20) }
+}
 
 /// What a replica has asked for, while its core hands over the connection.
 #[derive(Debug)]
@@ -237,10 +240,8 @@ impl Replication {
         let needed =
             self.downstream.borrow().replicas.values().filter_map(|replica| replica.feeder.needs()).min();
         self.log.trim(needed.unwrap_or(u64::MAX));
-        match self.env.config() {
-            config if config.compress_everything() => self.log.compress_some(0),
-            config if config.value_compression() => self.log.compress_some(UNCOMPRESSED_LAG),
-            _ => {}
+        if let Some(beyond) = uncompressed_lag(&self.env.config()) {
+            self.log.compress_some(beyond);
         }
     }
 

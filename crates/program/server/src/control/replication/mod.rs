@@ -34,7 +34,7 @@ mod timers;
 mod waits;
 
 pub use failover::Handover;
-pub use feed::Attach;
+pub use feed::{Attach, uncompressed_lag};
 
 use self::feed::Replica;
 use self::primary::Primary;
