@@ -251,7 +251,7 @@ impl ExpiryWalk {
                 None => {}
             }
         }
-        progress.steps += recoding;
+        (progress.steps, progress.lasting) = (progress.steps + recoding, progress.lasting + recoding);
         let prefix = if left_over { prefix } else { next };
         let has_more = keys.table_mut(self.db, slot).is_some_and(|table| table.volatile > 0);
         if has_more && prefix >> crate::cursor::PREFIX_BITS == 0 {

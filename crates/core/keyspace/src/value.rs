@@ -310,7 +310,8 @@ pub enum Replaced {
 pub struct Progress {
     /// Steps that were used.
     pub steps: usize,
-    /// How many of these steps of active expiry have met a key of which nothing expires.
+    /// How many of these steps of active expiry tell nothing of how many keys are due: they have met a key of which nothing expires, or
+    /// have recoded a value.
     pub lasting: usize,
     /// Keys removed or records moved.
     pub changed: usize,
