@@ -109,6 +109,34 @@ fn a_full_node_restarts_from_its_files_as_a_cache_without_losing_a_key() {
 }
 
 #[test]
+fn a_full_node_that_has_just_started_refuses_writes_at_its_limit() {
+    let server = node().start();
+    fill(&server);
+    client_of(&server).call(&["SAVE"]).ok();
+    let server = server.stop().start_again();
+    assert!(!send(&mut client_of(&server), data("opaque").items(1).flatten()));
+    await_memory(&server, "used_memory", |used| used < LIMIT + 8 * MIB);
+}
+
+#[test]
+fn a_cache_with_an_index_restarts_without_losing_a_key() {
+    let server = node().start();
+    let mut client = client_of(&server);
+    let index = "FT.CREATE all SCHEMA vector VECTOR FLAT 6 TYPE FLOAT32 DIM 128 DISTANCE_METRIC L2";
+    client.call(&index.split(' ').collect::<Vec<_>>()).ok();
+    let hashes = data("express").items(1).flatten().take(30_000).map(|set| {
+        let (vector, body) = (1_f32.to_le_bytes().repeat(128), set[2].repeat(3));
+        vec!["HSET".into(), set[1].clone(), "vector".into(), vector, "body".into(), body]
+    });
+    assert!(send(&mut client, hashes));
+    let digest = client.call(&["DEBUG", "DIGEST"]).text();
+    client.call(&["SAVE"]).ok();
+    let server = server.stop().with("maxmemory-policy", "allkeys-adaptive").start_again();
+    await_memory(&server, "used_memory", |used| used < LIMIT / 4 * 3);
+    assert_holds(&server, &digest);
+}
+
+#[test]
 fn a_full_node_fills_replicas_by_its_stream_and_by_a_snapshot() {
     // The first replica may lag far behind.
     let primary = node().with("client-output-buffer-limit", "replica 1gb 0 0").start();
@@ -160,7 +188,16 @@ fn one_queue_that_fills_a_node_is_restored_into_one_with_the_same_settings() {
 
 #[test]
 fn all_slots_of_a_full_node_move_to_one_with_the_same_settings() {
-    let (source, target) = (node().cluster().start(), node().cluster().start());
+    move_all_slots(node());
+}
+
+#[test]
+fn all_slots_of_a_full_node_move_to_a_cache_that_loses_no_key() {
+    move_all_slots(node().with("maxmemory-policy", "allkeys-adaptive"));
+}
+
+fn move_all_slots(target: Setup) {
+    let (source, target) = (node().cluster().start(), target.cluster().start());
     own_all_slots(&source);
     let digest = fill(&source);
     let (mut client, id) = (client_of(&source), my_id(&mut target.client()));

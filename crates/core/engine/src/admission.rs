@@ -20,7 +20,7 @@ mod script;
 mod waits;
 
 pub use gates::{BusLoad, Gates, IndexGate, Loading, Pause, PlainGate, SyncGate};
-pub(crate) use memory::FreeMemory;
+pub(crate) use memory::{FreeMemory, is_part_of_copy};
 pub use script::ScriptRights;
 pub(crate) use script::command_flags;
 pub use waits::HeldWrites;

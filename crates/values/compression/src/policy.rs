@@ -172,8 +172,10 @@ impl Policy {
     /// Returns whether a value may become hot, and counts it then.
     #[inline]
     pub fn admit(&mut self, seen: &Seen) -> bool {
-        let fits = self.room.takes_hot_values()
-            || seen.heat.is_hot() && self.this.admitted + self.claim_of(seen) <= ALLOWANCE;
+        // Without compression, no round would compress the value again.
+        let has_room =
+            if self.settings.of_values { self.room.takes_hot_values() } else { self.room.lets_values_grow() };
+        let fits = has_room || seen.heat.is_hot() && self.this.admitted + self.claim_of(seen) <= ALLOWANCE;
         let is_admitted = fits && !self.settings.is_test;
         if is_admitted {
             self.count_as_hot(self.claim_of(seen));
@@ -363,6 +365,16 @@ mod tests {
                 all[0].heat.is_hot()
             });
             assert_eq!(is_hot, [false, is_short]);
+        }
+    }
+
+    #[test]
+    fn without_compression_only_a_cache_lets_changed_values_fill_it() {
+        for (at_limit, is_admitted) in [(AtLimit::Refuses, false), (AtLimit::Evicts, true)] {
+            let Values { mut policy, all } = Values::new(1, State::Young, 0);
+            policy.set_settings(Settings::default());
+            policy.room = Room { used: LIMIT / 10 * 9, limit: LIMIT, at_limit };
+            assert_eq!(policy.admit(&all[0]), is_admitted);
         }
     }
 

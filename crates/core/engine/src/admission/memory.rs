@@ -10,6 +10,7 @@ use super::{Caller, Request};
 use crate::Engine;
 use commands::dump::pieces::DRAFT;
 use commands::table::Trait;
+use resp::Args;
 use state::clients::Session;
 
 /// With fewer free bytes, the writes of one turn could fill the node, so each is looked at.
@@ -52,7 +53,13 @@ impl Engine {
             return free < -limit / LEEWAY;
         }
         if self.config.value_compression() && limit != 0 && is_copy(session, request) {
-            return free < -limit / keyspace::COPIES_LEEWAY;
+            let is_learning = self.keyspace.is_filled_by_copies() && self.keyspace.may_compress_more();
+            return -free
+                > (limit / keyspace::COPIES_LEEWAY).max(if is_learning {
+                    keyspace::COPIES_AHEAD
+                } else {
+                    0
+                });
         }
         let of_whole = match request.caller {
             Caller::Script(rights) => rights.argument_bytes,
@@ -66,6 +73,11 @@ impl Engine {
 
 /// Rule 3: returns whether a command brings a key of another node, or a piece of one.
 fn is_copy(session: &Session, request: &Request<'_>) -> bool {
-    let is_draft = request.args.iter().nth(1).is_some_and(|key| key.starts_with(DRAFT.as_bytes()));
-    request.row.has(Trait::StoresCopy) || session.is_import() || is_draft
+    request.row.has(Trait::StoresCopy) || is_part_of_copy(session, request.args)
+}
+
+/// Returns whether a command belongs to an import of slots, or adds to the draft of a key.
+#[inline]
+pub(crate) fn is_part_of_copy(session: &Session, args: Args<'_>) -> bool {
+    session.is_import() || args.iter().nth(1).is_some_and(|key| key.starts_with(DRAFT.as_bytes()))
 }

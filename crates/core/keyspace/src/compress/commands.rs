@@ -46,6 +46,8 @@ pub(super) struct Commands {
     is_changing_part: bool,
     /// Whether the command has taken a value out, so that what it stores is no copy from elsewhere.
     has_taken: bool,
+    /// Whether the command brings a key of another node, or a piece of one.
+    brings_copy: bool,
     /// [`estimated_ns`] when the command has met its first compressed value.
     since_ns: Option<u64>,
     /// The long list or stream that it has used last, and how many of its bytes were compressed then.
@@ -96,6 +98,12 @@ impl Keyspace {
     #[inline]
     pub(crate) fn note_taken(&mut self) {
         self.compression.commands.has_taken = true;
+    }
+
+    /// Sets whether the next command brings a key of another node, or a piece of one, which cannot make room by being evicted.
+    #[inline]
+    pub fn set_command_brings_copy(&mut self, brings_copy: bool) {
+        self.compression.commands.brings_copy = brings_copy;
     }
 
     /// Does the same as [`Keyspace::find`] for a query, which reads the value. That counts as its use when the step has ended.
@@ -206,7 +214,8 @@ impl Keyspace {
         let super::Compression { policy, commands, is_storing_copy, has_got_copy, .. } =
             &mut self.compression;
         let grown = (used - std::mem::replace(&mut commands.used_at_write, used)).max(0) as usize;
-        *has_got_copy |= *is_storing_copy && !commands.has_taken;
+        let is_copy = *is_storing_copy || commands.brings_copy;
+        *has_got_copy |= is_copy && !commands.has_taken;
         let Settings { list_depth, is_test, .. } = policy.settings();
         let has_depth = list_depth > 0 && shape_of(record).0;
         // A hot value has no new node to compress unless it has grown.
@@ -216,8 +225,8 @@ impl Keyspace {
         let Some(seen) = self.look_at(record, tag) else { return };
         self.review_room();
         let (seed, grown) = (self.setup().hash_seed, grown.min(seen.stored));
-        let super::Compression { policy, commands, is_storing_copy, new_bytes, .. } = &mut self.compression;
-        let is_part = !*is_storing_copy && (is_changing_part || seen.has_nodes);
+        let super::Compression { policy, commands, new_bytes, .. } = &mut self.compression;
+        let is_part = !is_copy && (is_changing_part || seen.has_nodes);
         if is_part {
             tag.heat = tag.heat.warmed();
         }
@@ -232,7 +241,7 @@ impl Keyspace {
             return policy.count_as_hot(grown);
         }
         // A change that has found no room for the whole value must not leave it so.
-        let is_forced = policy.must_compress() || is_part && !is_hot;
+        let is_forced = policy.must_compress() || is_part && !is_hot || commands.brings_copy;
         let is_at_once = policy.is_eager() && (is_forced || policy.budget.has_spare());
         if !is_at_once {
             policy.note_uncompressed();

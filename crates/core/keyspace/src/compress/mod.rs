@@ -32,6 +32,8 @@ use walk::Walk;
 
 /// Compressed copies may exceed `maxmemory` by one of so many parts, because they have another dictionary than their originals.
 pub const COPIES_LEEWAY: i64 = 32;
+/// Copies come so fast that they may exceed it by so many bytes before compression has learned from them.
+pub const COPIES_AHEAD: i64 = 64 << 20;
 /// A cache that is not full expects more copies for so long after the last one.
 const COPIES_MS: u64 = 2_000;
 
@@ -77,6 +79,8 @@ pub struct Usage {
     pub may_evict: bool,
     /// Whether it has lately done so.
     pub has_evicted: bool,
+    /// Whether it is building an index, which has had room beside compressed values if the node has loaded them.
+    pub is_indexing: bool,
     /// Where its values come from.
     pub source: Source,
     /// How many cores may be growing as fast as this one.
@@ -188,7 +192,9 @@ impl Keyspace {
         let Usage { used, limit, source, now_ms, .. } = usage;
         let (before, is_on) = (self.compression.source(), self.compression.policy.settings().of_values);
         self.compression.heard = Some((usage, self.own_memory()));
-        let has_got_copies = std::mem::take(&mut self.compression.has_got_copy) || before != Source::Clients;
+        let has_got_copies = std::mem::take(&mut self.compression.has_got_copy)
+            || before != Source::Clients
+            || usage.is_indexing;
         self.review_copies(&usage, has_got_copies);
         let at_limit = match source {
             Source::Primary => AtLimit::Follows,

@@ -53,6 +53,7 @@ impl Node {
             limit: LIMIT,
             may_evict,
             has_evicted: false,
+            is_indexing: false,
             source,
             active_cores: 1,
             now_ms,
@@ -544,7 +545,8 @@ fn a_step_of_expiry_decompresses_few_hashes_and_forgets_none() {
     node.rounds(3);
     assert_eq!((node.keys.compressed().values, node.keys.volatile_len(0)), (20, 20));
     for left in (0..20).rev() {
-        node.keys.active_expire(FAR + 1, 50, |_| true, |_, _, _| ());
+        let progress = node.keys.active_expire(FAR + 1, 50, |_| true, |_, _, _| ());
+        assert!(progress.lasting > 100, "recoding does not count as a search in vain: {}", progress.lasting);
         assert_eq!(node.keys.volatile_len(0), left);
         node.keys.check_invariants();
     }

@@ -8,7 +8,7 @@ use crate::waits::locks::Locks;
 use engine::Engine;
 use keyspace::{Source, Usage};
 
-/// For so long a node remembers that it has evicted keys, or has found none to evict.
+/// For so long a node remembers that it has found no key to evict, or that it has evicted keys and is still about full.
 const REMEMBERED_MS: u64 = 60_000;
 
 /// What a core knows of the room for uncompressed values.
@@ -40,7 +40,7 @@ impl ValueRoom {
     }
 
     /// Tells the keyspace the room of a node whose keys take `used` bytes.
-    pub fn tell(&self, used: i64, active_cores: u8, engine: &mut Engine) {
+    pub fn tell(&mut self, used: i64, active_cores: u8, engine: &mut Engine) {
         let (process, replication) = (&engine.facts().process, &engine.facts().replication);
         let of_system =
             [process.container_memory, process.system_memory].into_iter().filter(|&bytes| bytes > 0).min();
@@ -49,6 +49,10 @@ impl ValueRoom {
             (0, Some(bytes)) => (process.rss as i64, (bytes / 4 * 3) as i64),
             (limit, _) => (used, limit as i64),
         };
+        if used < limit / 4 * 3 {
+            self.evicting_until_ms = 0;
+        }
+        let is_indexing = engine.facts().node.index_status.is_unfinished();
         let (now_ms, may_evict) = (engine.now().unix_ms(), self.may_evict(engine));
         let has_evicted = may_evict && now_ms < self.evicting_until_ms;
         let source = match () {
@@ -61,6 +65,7 @@ impl ValueRoom {
             limit,
             may_evict,
             has_evicted,
+            is_indexing,
             source,
             active_cores,
             now_ms,

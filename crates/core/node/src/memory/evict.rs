@@ -57,8 +57,6 @@ const LEAST_SHARE: i64 = 4;
 /// bytes.
 const LEEWAY: i64 = 32;
 const LEEWAY_BYTES: i64 = 4 << 20;
-/// Copies come so fast that they may exceed the limit by so many bytes before compression has learned from them.
-const COPIES_AHEAD: i64 = 64 << 20;
 /// A core looks at its victims between two ticks when its keys have grown by one of so many parts.
 const GROWN: i64 = 8;
 /// The node is near its limit when less than one of so many parts is free.
@@ -384,7 +382,10 @@ impl Eviction {
         if replication.is_replica && (is_copy || engine.config().replica_ignore_maxmemory()) {
             return Err(Room::ACCEPT);
         }
-        let awaits_dictionary = excess <= COPIES_AHEAD && engine.keyspace.is_filled_by_copies();
+        // A node that cannot evict would never get back what other writes take meanwhile. Its copies have their own admission.
+        let awaits_dictionary = excess <= keyspace::COPIES_AHEAD
+            && engine.keyspace.is_filled_by_copies()
+            && engine.settings().victims.is_some();
         if engine.keyspace.may_compress_more() && (self.overrun(*used, limit) <= 0 || awaits_dictionary) {
             self.leave_to_others(*used);
             return Err(Room::ACCEPT);

@@ -1,7 +1,7 @@
 //! Counts the memory of a core, and gives eviction (`evict.rs`) and defragmentation (`waste.rs`) their figures.
 
 use crate::memory::compress::ValueRoom;
-use crate::memory::evict::{Eviction, Step, startup_memory};
+use crate::memory::evict::{Eviction, Step, leeway, startup_memory};
 use crate::memory::indexes::Unfreed;
 use crate::memory::reach::Writes;
 use crate::memory::waste::{Waste, bytes_of_further_cores};
@@ -184,7 +184,7 @@ impl Memory {
         engine.set_eviction_behind(room.writes == Writes::Wait);
     }
 
-    fn tell_room_for_values(&self, engine: &mut Engine) {
+    fn tell_room_for_values(&mut self, engine: &mut Engine) {
         let used = self.used_by_node(engine) + self.eviction.unused(engine);
         self.value_room.tell(used, self.active_cores, engine);
     }
@@ -211,7 +211,8 @@ impl Memory {
 
     /// Returns how many bytes a command may take at once. Where keys are evicted, half of the limit can be made free.
     fn room_to_reserve(&self, limit: u64, engine: &Engine) -> u64 {
-        let free = (limit as i64 - self.used_by_node(engine)).max(0) as u64;
+        let soon_free = if engine.keyspace.may_compress_more() { leeway(limit as i64) } else { 0 };
+        let free = (limit as i64 + soon_free - self.used_by_node(engine)).max(0) as u64;
         engine.settings().victims.map_or(free, |_| free.max(limit / 2))
     }
 

@@ -101,8 +101,16 @@ impl Keys {
         let used = limit / 100 * draw.pick(&[0, 70, 85, 95, 101, 110]);
         let (may_evict, has_evicted) = (draw.flag(), draw.flag());
         let source = draw.pick(&[Source::Clients, Source::Primary, Source::Load]);
-        let usage =
-            Usage { used, limit, may_evict, has_evicted, source, active_cores: 1, now_ms: self.now_ms };
+        let usage = Usage {
+            used,
+            limit,
+            may_evict,
+            has_evicted,
+            is_indexing: false,
+            source,
+            active_cores: 1,
+            now_ms: self.now_ms,
+        };
         let do_replies_pile_up = draw.flag();
         for core in &mut self.cores.all {
             core.set_compression(settings);
