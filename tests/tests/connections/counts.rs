@@ -1,8 +1,9 @@
 //! Tests that `used_memory` is near what the process takes, and that a full node starts from its own files.
 
 use ringslot_tests::client::Client;
+use ringslot_tests::process::private_bytes;
 use ringslot_tests::replicas::count;
-use ringslot_tests::server::{Server, Setup};
+use ringslot_tests::server::Setup;
 use ringslot_tests::wait;
 use std::time::Duration;
 
@@ -37,13 +38,6 @@ fn used(client: &mut Client) -> u64 {
     count(client, "memory", "used_memory")
 }
 
-/// Returns the resident bytes of a server without those of its program, whose pages come as it runs.
-fn anonymous_bytes(server: &Server) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).expect("it runs");
-    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).expect("Linux tells it");
-    line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") << 10
-}
-
 /// Stores values of a shape until `used_memory` has reached `until`. Returns false if they are refused before.
 fn fill(client: &mut Client, shape: &str, until: u64) -> bool {
     let script = format!(
@@ -73,7 +67,7 @@ fn each_type_counts_what_the_allocator_takes() {
         let mut client = server.client();
         let [(used_before, real_before), (used, real)] = [3 * MIB, 8 * MIB].map(|until| {
             assert!(fill(&mut client, shape, until));
-            (used(&mut client), anonymous_bytes(&server))
+            (used(&mut client), private_bytes(server.pid()))
         });
         let ratio = (real - real_before) as f64 / (used - used_before) as f64;
         assert!((0.8..1.15).contains(&ratio), "{name} takes {ratio:.2} times what is counted");
