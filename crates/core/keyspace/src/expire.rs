@@ -208,7 +208,7 @@ impl ExpiryWalk {
             match record.due() {
                 Some(expiry) if expiry < now_ms => due.push((hash, record)),
                 Some(expiry) => earliest = earliest.min(expiry),
-                None => progress.lasting += 1,
+                None => progress.neutral += 1,
             }
         });
         let (mut left_over, mut recoding) = (false, 0);
@@ -251,7 +251,7 @@ impl ExpiryWalk {
                 None => {}
             }
         }
-        (progress.steps, progress.lasting) = (progress.steps + recoding, progress.lasting + recoding);
+        (progress.steps, progress.neutral) = (progress.steps + recoding, progress.neutral + recoding);
         let prefix = if left_over { prefix } else { next };
         let has_more = keys.table_mut(self.db, slot).is_some_and(|table| table.volatile > 0);
         if has_more && prefix >> crate::cursor::PREFIX_BITS == 0 {

@@ -49,7 +49,7 @@ pub use adaptive::{Misses, SIZES};
 pub use biggest::BigKey;
 pub use bulk::Bulk;
 pub use chunk::has_room;
-pub use compress::{COPIES_AHEAD, COPIES_LEEWAY, Compressed, Source, Stepped, Usage};
+pub use compress::{Compressed, Source, Stepped, Usage};
 pub use compression::{Settings as CompressionSettings, Training};
 pub use cursor::Cursor;
 pub use edit::{Edit, Stored, WrongType};

@@ -312,7 +312,7 @@ pub struct Progress {
     pub steps: usize,
     /// How many of these steps of active expiry tell nothing of how many keys are due: they have met a key of which nothing expires, or
     /// have recoded a value.
-    pub lasting: usize,
+    pub neutral: usize,
     /// Keys removed or records moved.
     pub changed: usize,
     /// Whether there is nothing more to do for the moment. Otherwise the caller should call again.

@@ -53,13 +53,7 @@ impl Engine {
             return free < -limit / LEEWAY;
         }
         if self.config.value_compression() && limit != 0 && is_copy(session, request) {
-            let is_learning = self.keyspace.is_filled_by_copies() && self.keyspace.may_compress_more();
-            return -free
-                > (limit / keyspace::COPIES_LEEWAY).max(if is_learning {
-                    keyspace::COPIES_AHEAD
-                } else {
-                    0
-                });
+            return free < -self.keyspace.leeway_of_copies(limit);
         }
         let of_whole = match request.caller {
             Caller::Script(rights) => rights.argument_bytes,

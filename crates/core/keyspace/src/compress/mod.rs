@@ -31,9 +31,9 @@ pub use walk::Stepped;
 use walk::Walk;
 
 /// Compressed copies may exceed `maxmemory` by one of so many parts, because they have another dictionary than their originals.
-pub const COPIES_LEEWAY: i64 = 32;
+const COPIES_LEEWAY: i64 = 32;
 /// Copies come so fast that they may exceed it by so many bytes before compression has learned from them.
-pub const COPIES_AHEAD: i64 = 64 << 20;
+const COPIES_AHEAD: i64 = 64 << 20;
 /// A cache that is not full expects more copies for so long after the last one.
 const COPIES_MS: u64 = 2_000;
 
@@ -284,6 +284,12 @@ impl Keyspace {
     /// Returns whether copies have filled the node, which has not evicted keys since. They may take a little more than their originals.
     pub fn is_filled_by_copies(&self) -> bool {
         self.memory.node().last_copy_ms().is_some()
+    }
+
+    /// Returns by how many bytes copies may take the node above its `limit`.
+    pub fn leeway_of_copies(&self, limit: i64) -> i64 {
+        let is_learning = self.is_filled_by_copies() && self.may_compress_more();
+        (limit / COPIES_LEEWAY).max(if is_learning { COPIES_AHEAD } else { 0 })
     }
 
     /// Returns the counts of compressed values.

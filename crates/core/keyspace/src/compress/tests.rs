@@ -546,7 +546,7 @@ fn a_step_of_expiry_decompresses_few_hashes_and_forgets_none() {
     assert_eq!((node.keys.compressed().values, node.keys.volatile_len(0)), (20, 20));
     for left in (0..20).rev() {
         let progress = node.keys.active_expire(FAR + 1, 50, |_| true, |_, _, _| ());
-        assert!(progress.lasting > 100, "recoding does not count as a search in vain: {}", progress.lasting);
+        assert!(progress.neutral > 100, "recoding does not count as a search in vain: {}", progress.neutral);
         assert_eq!(node.keys.volatile_len(0), left);
         node.keys.check_invariants();
     }

@@ -283,7 +283,7 @@ impl Core {
         while steps < scale.of(EXPIRE_STEPS) {
             let progress =
                 self.engine.expire_some(now_ms, scale.of(EXPIRE_BATCH), |slot| self.locks.is_held(slot));
-            let finds_many = progress.changed * 10 >= (progress.steps - progress.lasting).max(1);
+            let finds_many = progress.changed * 10 >= (progress.steps - progress.neutral).max(1);
             if progress.done || !finds_many {
                 return steps > 0 || progress.changed > 0;
             }

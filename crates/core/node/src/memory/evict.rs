@@ -383,18 +383,15 @@ impl Eviction {
             return Err(Room::ACCEPT);
         }
         // A node that cannot evict would never get back what other writes take meanwhile. Its copies have their own admission.
-        let awaits_dictionary = excess <= keyspace::COPIES_AHEAD
+        let keeps_copies = engine.settings().victims.is_some()
             && engine.keyspace.is_filled_by_copies()
-            && engine.settings().victims.is_some();
-        if engine.keyspace.may_compress_more() && (self.overrun(*used, limit) <= 0 || awaits_dictionary) {
+            && excess <= engine.keyspace.leeway_of_copies(limit);
+        if engine.keyspace.may_compress_more() && (self.overrun(*used, limit) <= 0 || keeps_copies) {
             self.leave_to_others(*used);
             return Err(Room::ACCEPT);
         }
         let Some(victims) = engine.settings().victims else { return Err(Room::REFUSE) };
-        if excess <= limit / keyspace::COPIES_LEEWAY && engine.keyspace.is_filled_by_copies() {
-            return Err(Room::ACCEPT);
-        }
-        if replication.loading {
+        if keeps_copies || replication.loading {
             return Err(Room::ACCEPT);
         }
         // While a script or a transaction runs, or writes are held, nothing may change.
