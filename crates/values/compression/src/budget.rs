@@ -6,7 +6,7 @@
 //!
 //! 1. All its work gets a tenth of the time. Compressing takes only what reads leave. When reads alone take more, the core is *short*.
 //! 2. In turns that no commands have come before, the walk over the values gets three eighths more. It takes short slices, one in each
-//!    turn. So it gives way at once when clients become busy.
+//!    turn. So it gives way at once when commands come. A core with over 100,000 of them in a second is *busy*, and has no such share.
 //! 3. Work that a node cannot do without does not count. Writes pay for that, so that the walk frees memory faster than they take it. While
 //!    the node would have to refuse writes, the walk takes long slices.
 
@@ -23,6 +23,9 @@ const IDLE_NS: u64 = 375_000;
 const MOST_NS: i64 = (KEPT_MS * SHARE_NS) as i64;
 /// A core has nothing else to do after so many turns without a command.
 const IDLE_TURNS: u8 = 3;
+/// A core is busy when it has run more than so many commands in each millisecond, and so many beyond that.
+const CALM_COMMANDS: u64 = 100;
+const BURST: u64 = 2_000;
 /// What a byte of growth pays for.
 const NS_FOR_A_BYTE: u64 = 40;
 
@@ -33,6 +36,8 @@ pub struct Budget {
     idle_credit_ns: u64,
     /// How many turns have to pass until the core counts as idle.
     busy_turns: u8,
+    /// The commands that exceed [`CALM_COMMANDS`].
+    excess_commands: u64,
     owed_ns: u64,
     now_ms: u64,
 }
@@ -44,12 +49,15 @@ impl Budget {
         let passed_ms = now_ms.abs_diff(std::mem::replace(&mut self.now_ms, now_ms)).min(KEPT_MS);
         self.credit_ns = (self.credit_ns + (passed_ms * SHARE_NS) as i64).min(MOST_NS);
         self.idle_credit_ns = (self.idle_credit_ns + passed_ms * IDLE_NS).min(KEPT_MS * IDLE_NS);
+        self.excess_commands =
+            self.excess_commands.min(KEPT_MS * CALM_COMMANDS).saturating_sub(passed_ms * CALM_COMMANDS);
     }
 
     /// Notes that a command has run.
     #[inline]
     pub fn handle_command(&mut self) {
         self.busy_turns = IDLE_TURNS;
+        self.excess_commands += 1;
     }
 
     /// Notes that a turn has ended.
@@ -61,6 +69,12 @@ impl Budget {
     #[inline]
     pub fn is_short(&self) -> bool {
         self.credit_ns < 0
+    }
+
+    /// Rule 2: returns whether the core has many commands.
+    #[inline]
+    pub fn is_busy(&self) -> bool {
+        self.excess_commands > BURST
     }
 
     /// Returns whether there is time to compress a value.
@@ -81,7 +95,7 @@ impl Budget {
     }
 
     fn has_idle_time(&self) -> bool {
-        self.idle_credit_ns > 0 && !self.is_short()
+        self.idle_credit_ns > 0 && !self.is_short() && !self.is_busy()
     }
 
     /// Returns whether one of the next turns will get time for the walk, unless commands come.
@@ -121,14 +135,14 @@ mod tests {
     use super::*;
 
     /// Returns the percent of the time that the walk gets beside reads that take so many, and whether the core is short then.
-    fn share(is_busy: bool, reads_percent: u64, growth: u64) -> (u64, bool) {
+    fn share(has_commands: bool, reads_percent: u64, growth: u64) -> (u64, bool) {
         let (mut budget, mut spent) = (Budget::default(), 0);
         for now_ms in 1_000..11_000 {
             budget.handle_time(now_ms);
             budget.spend(reads_percent * 10_000);
             budget.handle_growth(growth / 1000);
             for _ in 0..20 {
-                if is_busy {
+                if has_commands {
                     budget.handle_command();
                 }
                 budget.handle_turn();
@@ -148,6 +162,20 @@ mod tests {
     #[test]
     fn an_idle_core_gives_more_unless_it_is_short() {
         assert!(matches!([0, 12].map(|reads| share(false, reads, 0).0), [47..=50, 0]));
+    }
+
+    #[test]
+    fn pauses_between_many_commands_are_no_idle_time() {
+        for (commands, has_time) in [(90, true), (200, false)] {
+            let mut budget = Budget::default();
+            for now_ms in 1_000..2_000 {
+                budget.handle_time(now_ms);
+                (0..commands).for_each(|_| budget.handle_command());
+            }
+            assert_eq!(budget.has_idle_time(), has_time, "{commands} commands in a millisecond");
+            budget.handle_time(2_200);
+            assert!(budget.has_idle_time());
+        }
     }
 
     #[test]

@@ -140,6 +140,18 @@ impl Policy {
         self.room.is_pressing() || self.settings.is_test
     }
 
+    /// Returns whether the node would compress values as they are written, but can make room without that.
+    #[inline]
+    fn has_choice(&self) -> bool {
+        self.is_eager() && !self.must_compress()
+    }
+
+    /// Returns whether the nodes of hot lists and streams stay as they are. Those of a queue would often be popped at once.
+    #[inline]
+    pub fn leaves_hot_nodes(&self) -> bool {
+        self.budget.is_busy() && self.has_choice()
+    }
+
     /// Notes that there may be uncompressed values which no round has seen.
     #[inline]
     pub fn note_uncompressed(&mut self) {
@@ -162,11 +174,14 @@ impl Policy {
     }
 
     /// Returns the heat of a value that replaces one in this state. Compressing a value that is written again and again is wasted, so
-    /// only a core with time to spare does that.
+    /// only a core with time to spare does that, and a hot value stays so while the writes go on.
     #[inline]
     pub fn heat_after_replacing(&self, old: State, heat: Heat) -> Heat {
-        let is_wasted = old == State::Young && self.is_eager() && !self.must_compress();
-        if is_wasted && !self.budget.has_spare() { Heat::HOT } else { heat }
+        match old {
+            State::Hot => heat.warmed(),
+            State::Young if self.has_choice() && !self.budget.has_spare() => Heat::HOT,
+            _ => heat,
+        }
     }
 
     /// Returns whether a value may become hot, and counts it then.
@@ -266,7 +281,14 @@ impl Policy {
         match seen.state {
             State::Hot if may_stay && seen.heat.is_warm() => {
                 self.this.hot = hot;
-                if self.is_kept_whole(&seen) { Verdict::Leave(State::Hot) } else { Verdict::KeepEnds }
+                match self.is_kept_whole(&seen) {
+                    true => Verdict::Leave(State::Hot),
+                    false if self.leaves_hot_nodes() => {
+                        self.note_uncompressed();
+                        Verdict::Leave(State::Hot)
+                    }
+                    false => Verdict::KeepEnds,
+                }
             }
             State::Compressed | State::Incompressible if !seen.is_outdated => Verdict::Leave(seen.state),
             State::Compressed | State::Incompressible => Verdict::Compress,

@@ -242,7 +242,8 @@ impl Keyspace {
         }
         // A change that has found no room for the whole value must not leave it so.
         let is_forced = policy.must_compress() || is_part && !is_hot || commands.brings_copy;
-        let is_at_once = policy.is_eager() && (is_forced || policy.budget.has_spare());
+        let has_time = policy.budget.has_spare() && !(is_hot && policy.leaves_hot_nodes());
+        let is_at_once = policy.is_eager() && (is_forced || has_time);
         if !is_at_once {
             policy.note_uncompressed();
         }
@@ -256,8 +257,9 @@ impl Keyspace {
     #[inline]
     pub fn compress_after_command(&mut self) {
         if self.compression.is_active {
-            self.compression.policy.budget.handle_command();
-            self.compression.commands.has_taken = false;
+            let super::Compression { policy, commands, .. } = &mut self.compression;
+            policy.budget.handle_command();
+            (commands.has_taken, commands.brings_copy) = (false, false);
             self.end_commands(usize::from(!self.compression.policy.settings().is_test));
         }
     }

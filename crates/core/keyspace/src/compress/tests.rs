@@ -178,6 +178,47 @@ fn a_saturated_cache_stops_compressing_values_that_are_written_again_and_again()
 
 #[test]
 #[cfg_attr(miri, ignore = "zstd is C")]
+fn a_hot_value_stays_uncompressed_while_it_is_replaced_in_each_round() {
+    let mut node = Node::with_sessions(3000);
+    (0..200).for_each(|_| _ = node.get("session:7"));
+    for _ in 0..10 {
+        node.set("session:7", &session(7));
+        node.has_free(0, true, Source::Clients);
+        node.rounds(1);
+        assert!(!node.is_compressed("session:7"));
+    }
+    node.rounds(2);
+    assert!(node.is_compressed("session:7"));
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_busy_cache_leaves_a_queue_uncompressed_until_it_cannot_evict() {
+    let mut node = Node::new(ON);
+    (0..30_000).for_each(|number| node.push("queue", &session(number)));
+    let load = |node: &mut Node, number: u64| {
+        node.push("queue", &session(number));
+        node.command("queue", |view, key| {
+            view.edit::<List>(key).expect("a list").pop(End::Front, &list::Limits::default(), |_| ())
+        });
+        node.keys.compress_after_command();
+    };
+    node.saturate(50_000, load);
+    assert_eq!(node.saturate(50_000, load), 0);
+    node.keys.compression.walk.hurry();
+    node.keys.compress_at_once(node.now_ms);
+    assert!(!node.is_compressed("queue"));
+
+    node.has_free(0, false, Source::Clients);
+    assert!(node.keys.may_compress_more());
+    while node.keys.compression.policy.needs_round() {
+        node.keys.compress_some(|_| true);
+    }
+    assert!(node.keys.compressed().uncompressed > 29_000 * session(0).len() as i64);
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
 fn a_single_pass_over_a_full_cache_leaves_it_compressed() {
     let mut node = Node::with_sessions(50_000);
     let mut next = 0..;
