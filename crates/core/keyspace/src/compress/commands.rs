@@ -37,8 +37,10 @@ pub(super) struct Commands {
     waiting: Vec<(u16, Place)>,
     /// Whether these are compressed even without a budget.
     is_forced: bool,
-    /// What the core used when it has last dealt with them, and after the last write.
-    used_then: i64,
+    /// What the core used when it has last dealt with them. Commands pay for the growth since, but not for that of earlier turns or of
+    /// slices that have come: one command would compress all of a long list.
+    pub used_then: i64,
+    /// What it used after the last write.
     used_at_write: i64,
     /// The keys whose values queries have read.
     queried: RefCell<Vec<(u16, Place)>>,

@@ -203,8 +203,10 @@ fn a_busy_cache_leaves_a_queue_uncompressed_until_it_cannot_evict() {
         });
         node.keys.compress_after_command();
     };
-    node.saturate(50_000, load);
-    assert_eq!(node.saturate(50_000, load), 0);
+    node.saturate(10_000, load);
+    node.keys.compress_at_once(node.now_ms);
+    node.saturate(40_000, load);
+    assert_eq!(node.saturate(40_000, load), 0);
     node.keys.compression.walk.hurry();
     node.keys.compress_at_once(node.now_ms);
     assert!(!node.is_compressed("queue"));
@@ -215,6 +217,19 @@ fn a_busy_cache_leaves_a_queue_uncompressed_until_it_cannot_evict() {
         node.keys.compress_some(|_| true);
     }
     assert!(node.keys.compressed().uncompressed > 29_000 * session(0).len() as i64);
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn the_first_push_in_a_full_node_does_not_compress_all_of_a_long_list() {
+    for may_evict in [true, false] {
+        let mut node = Node::new(ON);
+        (0..30_000).for_each(|number| node.push("queue", &session(number)));
+        node.has_free(0, may_evict, Source::Clients);
+        node.push("queue", &session(0).repeat(100));
+        let bytes = node.keys.compressed().uncompressed;
+        assert!((1..200_000).contains(&bytes), "{bytes} of {} bytes", node.keys.used_memory());
+    }
 }
 
 #[test]
