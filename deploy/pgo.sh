@@ -59,9 +59,10 @@ instrument() {
 train() {
     [ -x "$work/instrumented" ] || fail "There is no $work/instrumented: take the step instrument first."
     rm -rf "$work/counts"
-    # With %m, all processes add their counts to one file. The trainer need not be fast, so it gets the quickest build.
-    LLVM_PROFILE_FILE="$work/counts/%m.profraw" cargo run --locked -p ringslot-benches --bin ringslot-benches \
-        -- train "$work/instrumented"
+    # The trainer need not be fast, so it gets the quickest build. With the empty test `model`, it shares the crates of `make test`.
+    cargo build --locked --workspace --test model --bin ringslot-benches
+    # With %m, all processes add their counts to one file.
+    LLVM_PROFILE_FILE="$work/counts/%m.profraw" "$work/../debug/ringslot-benches" train "$work/instrumented"
 }
 
 merge() {
