@@ -187,6 +187,23 @@ fn one_queue_that_fills_a_node_is_restored_into_one_with_the_same_settings() {
 }
 
 #[test]
+fn reading_a_queue_that_is_larger_than_a_cache_evicts_nothing() {
+    let cache = node().start();
+    let mut client = client_of(&cache);
+    let mut pushes = data("celery").items(1).flatten().peekable();
+    let queue = pushes.peek().expect("a command")[1].clone();
+    while memory(&cache, "compressed_plain_bytes") < 2 * LIMIT {
+        assert!(send(&mut client, pushes.by_ref().take(1000)));
+    }
+    client.call(&["CONFIG", "SET", "maxmemory-policy", "allkeys-lru"]).ok();
+    let digest = client.call(&["DEBUG", "DIGEST"]).text();
+    for _ in 0..10 {
+        assert!(!client.call(&[&b"LPOS"[..], &queue, b"absent"]).is_error());
+    }
+    assert_holds(&cache, &digest);
+}
+
+#[test]
 fn all_slots_of_a_full_node_move_to_one_with_the_same_settings() {
     move_all_slots(node());
 }

@@ -48,6 +48,7 @@ impl Spot<'_> {
         let OwnedRecord { value, expiry, clock } = record;
         let mut bytes = Vec::new();
         let draft = Draft::new(self.key.bytes, value.into_new(&mut bytes), expiry, clock);
+        self.keyspace.note_copy();
         self.keyspace.compression.is_storing_copy = true;
         let replaced = self.store(draft);
         self.keyspace.compression.is_storing_copy = false;

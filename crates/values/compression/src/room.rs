@@ -100,6 +100,12 @@ impl Room {
     pub fn lets_values_grow(self) -> bool {
         self.is_ample() || self.is_cache() && self.takes_hot_values()
     }
+
+    /// Returns whether reads may make all of one value uncompressed. A cache evicts other keys for that, but must not have to evict the value.
+    pub fn has_space_for(self, uncompressed: usize, stored: usize) -> bool {
+        let others = if self.is_cache() { 0 } else { self.used - stored as i64 };
+        self.lets_values_grow() && Room { used: others + uncompressed as i64, ..self }.is_ample()
+    }
 }
 
 #[cfg(test)]
@@ -122,5 +128,11 @@ mod tests {
     fn only_a_cache_lets_reads_fill_it() {
         assert_eq!(from(|room| !room.lets_values_grow()), [82, 82, 107, 107].map(Some));
         assert_eq!(from(|room| !room.takes_hot_values()), [99, 107, 107, 107].map(Some));
+    }
+
+    #[test]
+    fn a_long_value_becomes_uncompressed_only_if_all_of_it_fits() {
+        assert_eq!(from(|room| !room.has_space_for(50 << 20, 10 << 20)), [42, 42, 107, 107].map(Some));
+        assert_eq!(from(|room| !room.has_space_for(90 << 20, 1 << 20)), [Some(0); 4]);
     }
 }

@@ -16,6 +16,9 @@ use std::cell::RefCell;
 /// A command pays for the nodes of a list or stream with so many nanoseconds, and so many more for each byte that it has added.
 const NODES_NS: u64 = 300_000;
 const NODES_NS_FOR_A_BYTE: u64 = 24;
+/// The most that one command pays for its bytes, and for making nodes uncompressed that it has read.
+const MOST_PAID_NS: u64 = 30_000_000;
+const MOST_OPENING_NS: u64 = 10_000_000;
 /// So many values of a command may wait for its end.
 const MOST_WAITING: usize = 16;
 /// A longer list of waiting keys is not kept.
@@ -47,12 +50,12 @@ pub(super) struct Commands {
     /// Whether the value that is being stored is its old one with a change.
     is_changing_part: bool,
     /// Whether the command has taken a value out, so that what it stores is no copy from elsewhere.
-    has_taken: bool,
+    pub has_taken: bool,
     /// Whether the command brings a key of another node, or a piece of one.
     brings_copy: bool,
     /// [`estimated_ns`] when the command has met its first compressed value.
     since_ns: Option<u64>,
-    /// The long list or stream that it has used last, and how many of its bytes were compressed then.
+    /// The hot, long list or stream that it has used last, and how many of its bytes were compressed then.
     long: Option<(u16, Place, i64)>,
     /// The long value whose nodes are being made uncompressed.
     opening: Option<(u16, Place, Recoding)>,
@@ -106,6 +109,9 @@ impl Keyspace {
     #[inline]
     pub fn set_command_brings_copy(&mut self, brings_copy: bool) {
         self.compression.commands.brings_copy = brings_copy;
+        if brings_copy {
+            self.note_copy();
+        }
     }
 
     /// Does the same as [`Keyspace::find`] for a query, which reads the value. That counts as its use when the step has ended.
@@ -179,8 +185,7 @@ impl Keyspace {
         }
         commands.since_ns.get_or_insert_with(estimated_ns);
         if !policy.is_kept_whole(&seen) {
-            commands.long =
-                policy.room.lets_values_grow().then(|| (db, place, record.entry().savings().uncompressed));
+            commands.long = seen.heat.is_hot().then(|| (db, place, record.entry().savings().uncompressed));
             return record;
         }
         let is_wanted = seen.heat.is_hot() && policy.may_open(&seen, cores);
@@ -213,11 +218,9 @@ impl Keyspace {
         let is_changing_part = std::mem::take(&mut self.compression.commands.is_changing_part);
         let Some(mut tag) = record.tag().filter(|tag| tag.state != State::Compressed) else { return };
         let used = self.own_memory();
-        let super::Compression { policy, commands, is_storing_copy, has_got_copy, .. } =
-            &mut self.compression;
+        let super::Compression { policy, commands, is_storing_copy, .. } = &mut self.compression;
         let grown = (used - std::mem::replace(&mut commands.used_at_write, used)).max(0) as usize;
         let is_copy = *is_storing_copy || commands.brings_copy;
-        *has_got_copy |= is_copy && !commands.has_taken;
         let Settings { list_depth, is_test, .. } = policy.settings();
         let has_depth = list_depth > 0 && shape_of(record).0;
         // A hot value has no new node to compress unless it has grown.
@@ -296,7 +299,7 @@ impl Keyspace {
             return;
         }
         let grown = (self.own_memory() - self.compression.commands.used_then).max(0) as u64;
-        let until_ns = self.compression.compressor.cost_ns + grown * NODES_NS_FOR_A_BYTE;
+        let until_ns = self.compression.compressor.cost_ns + (grown * NODES_NS_FOR_A_BYTE).min(MOST_PAID_NS);
         let mut waiting = std::mem::take(&mut self.compression.commands.waiting);
         for (db, place) in waiting.drain(..waiting.len() - but) {
             if let Some((record, tag)) =
@@ -349,8 +352,8 @@ impl Keyspace {
         }
     }
 
-    /// Takes the time of a command's reads from the budget. If that is short, a long list or stream whose nodes were read and left
-    /// compressed has twice as many made uncompressed. Nobody knows which ones were read, so that goes from front to back.
+    /// Takes the time of a command's reads from the budget. If that is short, a hot, long list or stream whose nodes were read and left
+    /// compressed has twice as many made uncompressed. Nobody knows which ones were read, so that goes from front to back, and only if all fit.
     fn pay_for_reads(&mut self, ns: u64) {
         let super::Compression { policy, commands, compressor, .. } = &mut self.compression;
         policy.budget.spend(ns);
@@ -364,10 +367,17 @@ impl Keyspace {
         let opened = (before - read.entry().savings().uncompressed).max(0) as usize;
         let wasted_ns = ns.saturating_sub(2 * decompression_ns(opened));
         let (db, place, mut recoding) = opening.unwrap_or_else(|| (db, place, self.opening_of(read)));
-        let Some(record) = find(self, db, place) else { return };
+        self.review_room();
+        let fits = |&record: &Record| {
+            let seen = record.tag().and_then(|tag| self.look_at(record, tag));
+            seen.is_some_and(|seen| {
+                self.compression.policy.room.has_space_for(seen.uncompressed, seen.stored)
+            })
+        };
+        let Some(record) = find(self, db, place).filter(fits) else { return };
         let is_done = wasted_ns > 0
             && self.rework_nodes(place.slot, record, |nodes, compressor| {
-                nodes.recode(&mut recoding, compressor, begun_ns + 2 * wasted_ns)
+                nodes.recode(&mut recoding, compressor, begun_ns + (2 * wasted_ns).min(MOST_OPENING_NS))
             });
         let super::Compression { policy, commands, compressor, .. } = &mut self.compression;
         commands.opening = (!is_done).then_some((db, place, recoding));

@@ -193,10 +193,10 @@ impl Keyspace {
         let (before, is_on) = (self.compression.source(), self.compression.policy.settings().of_values);
         let own = self.own_memory();
         (self.compression.heard, self.compression.commands.used_then) = (Some((usage, own)), own);
+        self.compression.policy.room = Room { used, limit, ..Room::default() };
         let has_got_copies = std::mem::take(&mut self.compression.has_got_copy)
-            || before != Source::Clients
-            || usage.is_indexing;
-        self.review_copies(&usage, has_got_copies);
+            || self.compression.policy.room.is_tight() && (before != Source::Clients || usage.is_indexing);
+        self.review_copies(has_got_copies);
         let at_limit = match source {
             Source::Primary => AtLimit::Follows,
             Source::Clients if usage.may_evict && self.is_filled_by_copies() => AtLimit::KeepsCopies,
@@ -205,7 +205,7 @@ impl Keyspace {
         };
         let does_not_fit = source == Source::Clients && used > limit && self.is_filled_by_copies();
         let Compression { policy, effort, walk, .. } = &mut self.compression;
-        policy.room = Room { used, limit, at_limit };
+        policy.room.at_limit = at_limit;
         policy.budget.handle_time(now_ms);
         if does_not_fit && *effort == Effort::Quick {
             policy.note_uncompressed();
@@ -225,15 +225,22 @@ impl Keyspace {
         self.tell_whether_settled();
     }
 
-    /// Decides whether copies have filled the node.
-    fn review_copies(&self, usage: &Usage, has_got_copies: bool) {
-        let (node, room) =
-            (self.memory.node(), Room { used: usage.used, limit: usage.limit, ..Room::default() });
-        let is_filled = self.compression.policy.settings().of_values && room.is_tight() && !usage.has_evicted;
-        let is_awaited = |last_ms: &u64| room.is_full() || usage.now_ms.abs_diff(*last_ms) < COPIES_MS;
-        let last_ms =
-            if has_got_copies { Some(usage.now_ms) } else { node.last_copy_ms().filter(is_awaited) };
-        node.set_last_copy_ms(last_ms.filter(|_| is_filled));
+    /// Notes that a copy is about to be stored, whether it can be compressed or not. The other cores hear of it before they see its bytes.
+    #[inline]
+    pub(crate) fn note_copy(&mut self) {
+        if self.compression.is_active && !self.compression.commands.has_taken {
+            self.compression.has_got_copy = true;
+            self.review_copies(true);
+        }
+    }
+
+    /// Decides whether the node still awaits copies, or is full of them.
+    fn review_copies(&self, has_got_copies: bool) {
+        let (node, policy) = (self.memory.node(), &self.compression.policy);
+        let Some((Usage { now_ms, has_evicted, .. }, _)) = self.compression.heard else { return };
+        let Some(last_ms) = has_got_copies.then_some(now_ms).or_else(|| node.last_copy_ms()) else { return };
+        let is_awaited = policy.room.is_full() || now_ms.abs_diff(last_ms) < COPIES_MS;
+        node.set_last_copy_ms((is_awaited && policy.settings().of_values && !has_evicted).then_some(last_ms));
     }
 
     /// Takes into account how this core has grown in its turn. A transaction or a pipeline can fill the node within one.
@@ -284,7 +291,7 @@ impl Keyspace {
 
     /// Returns whether copies have filled the node, which has not evicted keys since. They may take a little more than their originals.
     pub fn is_filled_by_copies(&self) -> bool {
-        self.memory.node().last_copy_ms().is_some()
+        self.compression.policy.room.is_tight() && self.memory.node().last_copy_ms().is_some()
     }
 
     /// Returns by how many bytes copies may take the node above its `limit`.

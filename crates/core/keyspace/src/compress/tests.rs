@@ -234,6 +234,62 @@ fn the_first_push_in_a_full_node_does_not_compress_all_of_a_long_list() {
 
 #[test]
 #[cfg_attr(miri, ignore = "zstd is C")]
+fn a_push_pays_little_for_what_other_commands_have_added() {
+    let mut node = Node::new(ON);
+    (0..100_000).for_each(|number| node.push("queue", &session(number)));
+    node.has_free(0, false, Source::Clients);
+    node.set("bitmap", &vec![0; 20 << 20]);
+    node.push("queue", &session(0).repeat(100));
+    assert!((1..6 << 20).contains(&node.keys.compressed().uncompressed), "{:?}", node.keys.compressed());
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn scans_make_a_long_list_uncompressed_in_steps_from_the_second_on_if_it_fits() {
+    for (free, fits) in [(LIMIT, true), (LIMIT / 16 * 3 + (8 << 20), false)] {
+        let mut node = Node::new(ON);
+        (0..100_000).for_each(|number| node.push("queue", &session(number)));
+        node.rounds(6);
+        node.has_free(free, false, Source::Clients);
+        node.keys.compression.policy.budget.spend(u64::MAX);
+        let all = node.keys.compressed().uncompressed;
+        let percent = [(); 5].map(|()| {
+            node.command("queue", |view, key| {
+                let list = view.read::<ListRef>(key).expect("a list").expect("it is there");
+                assert_eq!(list.iter().filter(|element| !element.to_bytes().is_empty()).count(), 100_000);
+            });
+            node.keys.compressed().uncompressed * 100 / all
+        });
+        assert!(
+            if fits { matches!(percent, [100, 40..90, .., 0]) } else { percent == [100; 5] },
+            "{percent:?}"
+        );
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
+fn a_copy_that_cannot_be_compressed_makes_all_cores_of_a_cache_compress_before_they_evict() {
+    let (first, second) = two_cores(Setup { cores: 2, ..SETUP });
+    let mut cores = [first, second].map(|keys| Node { keys, now_ms: 1_000_000 });
+    for core in &mut cores {
+        core.keys.set_compression(ON);
+        core.has_free(LIMIT / 2, true, Source::Clients);
+    }
+    let name =
+        (0..).map(|n: u32| n.to_string()).find(|it| slot::home_of(slot::slot_of(it.as_bytes()), 2) == 0);
+    let name = name.expect("each core has a number");
+    cores[0].set(&name, b"1");
+    let record = cores[0].command(&name, |view, key| view.find(key).expect("it is there").to_owned_record());
+    cores[0].command(&name, |view, key| view.put(key, record));
+    for (free, is_filled) in [(LIMIT / 2, false), (-1, true)] {
+        cores[1].has_free(free, true, Source::Clients);
+        assert_eq!(cores[1].keys.is_filled_by_copies(), is_filled);
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "zstd is C")]
 fn a_single_pass_over_a_full_cache_leaves_it_compressed() {
     let mut node = Node::with_sessions(50_000);
     let mut next = 0..;

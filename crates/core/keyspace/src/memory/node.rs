@@ -83,7 +83,7 @@ impl NodeMemory {
         &self.learner
     }
 
-    /// Returns about when the node has got its last copy, if copies [have filled it](crate::Keyspace::is_filled_by_copies).
+    /// Returns about when the node has got its last copy, if copies may [have filled it](crate::Keyspace::is_filled_by_copies).
     pub(crate) fn last_copy_ms(&self) -> Option<u64> {
         Some(self.last_copy_ms.load(Ordering::Relaxed)).filter(|&ms| ms != 0)
     }
