@@ -204,6 +204,23 @@ fn reading_a_queue_that_is_larger_than_a_cache_evicts_nothing() {
 }
 
 #[test]
+fn a_pass_that_measures_and_dumps_each_value_leaves_it_compressed() {
+    let server = node().start();
+    let mut client = client_of(&server);
+    for number in 0..100 {
+        client.call(&["SET", &format!("page:{number}"), &format!("<p>{number}</p>").repeat(12_000)]).ok();
+    }
+    wait::until_ok("the pages are compressed", PATIENCE, || match memory(&server, "compressed_values") {
+        100 => Ok(()),
+        values => Err(format!("{values} are")),
+    });
+    for key in (0..100).map(|number| format!("page:{number}")) {
+        assert!(!client.call(&["STRLEN", &key]).is_error() && !client.call(&["DUMP", &key]).is_error());
+    }
+    assert_eq!(memory(&server, "compressed_values"), 100);
+}
+
+#[test]
 fn all_slots_of_a_full_node_move_to_one_with_the_same_settings() {
     move_all_slots(node());
 }

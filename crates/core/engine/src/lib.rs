@@ -389,9 +389,9 @@ impl Engine {
             let further = self.further_keys(db, row, args);
             self.snapshot_work().write_before(db, row, args, &further);
         }
-        if self.keyspace.has_compression() {
+        if self.keyspace.has_compression() && row.is_write() {
             self.keyspace
-                .set_command_brings_copy(row.is_write() && admission::is_part_of_copy(session, args));
+                .prepare_compression_for_write(args.sent_len(), admission::is_part_of_copy(session, args));
         }
         let mut later = None;
         let result = self.call_handler(session, found, how, &mut later, |cx| handler(cx, reply));

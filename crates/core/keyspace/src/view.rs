@@ -13,7 +13,7 @@ use crate::notes::Noted;
 use crate::place::Key;
 use crate::record::Record;
 use crate::spot::Spot;
-use crate::value::{AccessClock, NewValue, OwnedRecord, Readable, Replaced};
+use crate::value::{AccessClock, NewValue, OwnedRecord, Readable, Replaced, ValueType};
 use datatypes::collection::Collection;
 
 /// How a read changes the access clock of a key.
@@ -125,7 +125,7 @@ impl<'k> View<'k> {
     /// Reads a key: counts a hit or a miss, and updates the access clock.
     #[inline(always)]
     pub fn find(&mut self, key: &Key<'_>) -> Option<Entry<'_>> {
-        let found = self.find_counted(key);
+        let found = self.find_counted::<true>(key);
         if found.is_none() {
             self.keyspace.note(Noted::Missed, self.db, key.bytes);
         }
@@ -135,7 +135,7 @@ impl<'k> View<'k> {
     /// Does the same as [`View::find`], but notes no miss. The two are apart because this function would keep the key in
     /// registers for the note, which would cost each hit ten instructions.
     #[inline(never)]
-    fn find_counted(&mut self, key: &Key<'_>) -> Option<Record> {
+    fn find_counted<const READS_VALUE: bool>(&mut self, key: &Key<'_>) -> Option<Record> {
         let Some(record) = self.live(key) else {
             self.keyspace.stats.misses += 1;
             if self.access.touch == Touch::Adaptive {
@@ -144,11 +144,23 @@ impl<'k> View<'k> {
             return None;
         };
         self.keyspace.stats.hits += 1;
-        let record = self.touch(key, record, Purpose::Read);
+        let record = self.touch(key, record, if READS_VALUE { Purpose::Read } else { Purpose::Length });
         if self.access.touch == Touch::Adaptive {
             self.keyspace.note_read(self.db, key.place, self.now_ms, Some(record));
         }
         Some(record)
+    }
+
+    /// Reads a key as [`View::find`] does, and returns its [`Entry::length`], or 0 if there is none. Fails if its value has another type.
+    #[inline]
+    pub fn length(&mut self, key: &Key<'_>, value_type: ValueType) -> Result<usize, WrongType> {
+        match self.find_counted::<false>(key).map(|record| self.keyspace.entry(record)) {
+            Some(entry) => entry.length().filter(|_| entry.value_type() == value_type).ok_or(WrongType),
+            None => {
+                self.keyspace.note(Noted::Missed, self.db, key.bytes);
+                Ok(0)
+            }
+        }
     }
 
     /// Reads a key as [`View::find`] does. Fails if its value has another type than `R`.

@@ -101,10 +101,11 @@ impl Room {
         self.is_ample() || self.is_cache() && self.takes_hot_values()
     }
 
-    /// Returns whether reads may make all of one value uncompressed. A cache evicts other keys for that, but must not have to evict the value.
+    /// Returns whether reads may make all of one value uncompressed. A cache evicts keys for that only if the value takes an eighth at most.
     pub fn has_space_for(self, uncompressed: usize, stored: usize) -> bool {
-        let others = if self.is_cache() { 0 } else { self.used - stored as i64 };
-        self.lets_values_grow() && Room { used: others + uncompressed as i64, ..self }.is_ample()
+        let is_small = uncompressed as i64 <= self.limit / 8;
+        self.is_cache() && self.takes_hot_values() && is_small
+            || ((uncompressed - stored) as i64) < self.ample_bytes()
     }
 }
 
@@ -132,7 +133,8 @@ mod tests {
 
     #[test]
     fn a_long_value_becomes_uncompressed_only_if_all_of_it_fits() {
-        assert_eq!(from(|room| !room.has_space_for(50 << 20, 10 << 20)), [42, 42, 107, 107].map(Some));
+        assert_eq!(from(|room| !room.has_space_for(12 << 20, 2 << 20)), [72, 72, 107, 107].map(Some));
+        assert_eq!(from(|room| !room.has_space_for(50 << 20, 10 << 20)), [Some(42); 4]);
         assert_eq!(from(|room| !room.has_space_for(90 << 20, 1 << 20)), [Some(0); 4]);
     }
 }

@@ -56,11 +56,11 @@ const fn restoring(name: &'static str) -> Command {
 /// DUMP key
 fn dump(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    let Some(size) = cx.keys.find(&key).map(|entry| entry.uncompressed_memory()) else {
+    let Some(entry) = cx.keys.find(&key) else {
         reply.null();
         return Ok(());
     };
-    if size > STEPS_FROM && cx.take_steps(Steps::Dump) {
+    if entry.uncompressed_memory() > STEPS_FROM && entry.can_be_pinned() && cx.take_steps(Steps::Dump) {
         return Ok(());
     }
     let entry = cx.keys.peek(&key).expect("it was just found");

@@ -29,7 +29,7 @@ use crate::framework::{Event, Exec};
 use datatypes::hash::{Hash, HashRef, SetExpiry};
 use datatypes::listpack::Item;
 use datatypes::{Decimal, IncrementError, LongDouble};
-use keyspace::Edit;
+use keyspace::{Edit, ValueType};
 use resp::{Args, Reply, format_integer, parse_integer};
 use state::error::CommandError;
 use state::flags::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
@@ -360,7 +360,7 @@ fn hexists(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// HLEN key
 fn hlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    reply.integer(cx.keys.read::<HashRef>(&key)?.map_or(0, HashRef::len) as i64);
+    reply.integer(cx.keys.length(&key, ValueType::Hash)? as i64);
     Ok(())
 }
 

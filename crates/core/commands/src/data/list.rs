@@ -21,7 +21,7 @@ use crate::framework::{Event, Exec};
 use datatypes::collection::Large;
 use datatypes::list::{End, List, ListRef};
 use datatypes::listpack::Item;
-use keyspace::{Edit, Stored};
+use keyspace::{Edit, Stored, ValueType};
 use resp::{Args, Reply, parse_integer};
 use state::error::CommandError;
 use state::flags::key_flags::{ACCESS, DELETE, INSERT, RO, RW, UPDATE};
@@ -173,8 +173,7 @@ fn push(cx: &mut Exec, args: Args, reply: &mut Reply, at: End, if_there: bool) -
 /// LLEN key
 fn llen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    let list = cx.keys.read::<ListRef>(&key)?;
-    reply.integer(list.map_or(0, |list| list.len() as i64));
+    reply.integer(cx.keys.length(&key, ValueType::List)? as i64);
     Ok(())
 }
 

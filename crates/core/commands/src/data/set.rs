@@ -195,7 +195,7 @@ fn smismember(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// SCARD key
 fn scard(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    reply.integer(cx.keys.read::<SetRef>(&key)?.map_or(0, SetRef::len) as i64);
+    reply.integer(cx.keys.length(&key, ValueType::Set)? as i64);
     Ok(())
 }
 

@@ -28,7 +28,7 @@ use crate::framework::words::write_double;
 use crate::framework::{Event, Exec, Removal};
 use datatypes::listpack::Item;
 use datatypes::sorted_set::{Added, Conditions, Limits, SortedSet, SortedSetRef, format_score, parse_score};
-use keyspace::{ExpiryChange, Key, OwnedValue, Stored};
+use keyspace::{ExpiryChange, Key, OwnedValue, Stored, ValueType};
 use resp::{Args, Reply};
 use state::error::CommandError;
 use state::flags::key_flags::{ACCESS, DELETE, OW, RO, RW, UPDATE};
@@ -297,7 +297,7 @@ fn zrem(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// ZCARD key
 fn zcard(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    reply.integer(cx.keys.read::<SortedSetRef>(&key)?.map_or(0, SortedSetRef::len) as i64);
+    reply.integer(cx.keys.length(&key, ValueType::SortedSet)? as i64);
     Ok(())
 }
 

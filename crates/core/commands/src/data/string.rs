@@ -159,11 +159,7 @@ fn mget(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
 /// STRLEN key
 fn strlen(cx: &mut Exec, args: Args, reply: &mut Reply) -> Outcome {
     let key = cx.key(args, 1);
-    let len = match cx.keys.find(&key) {
-        Some(entry) if entry.value_type() != ValueType::String => return Err(CommandError::WrongType),
-        found => found.and_then(Entry::length).unwrap_or(0),
-    };
-    reply.integer(len as i64);
+    reply.integer(cx.keys.length(&key, ValueType::String)? as i64);
     Ok(())
 }
 

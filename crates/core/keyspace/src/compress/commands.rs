@@ -13,11 +13,10 @@ use datatypes::stored::Recoding;
 use slot::Slot;
 use std::cell::RefCell;
 
-/// A command pays for the nodes of a list or stream with so many nanoseconds, and so many more for each byte that it has added.
+/// A command pays for the nodes of a list or stream with so many nanoseconds, and so many more for each byte of its arguments.
 const NODES_NS: u64 = 300_000;
 const NODES_NS_FOR_A_BYTE: u64 = 24;
-/// The most that one command pays for its bytes, and for making nodes uncompressed that it has read.
-const MOST_PAID_NS: u64 = 30_000_000;
+/// The most that one command spends on making nodes uncompressed that it has read.
 const MOST_OPENING_NS: u64 = 10_000_000;
 /// So many values of a command may wait for its end.
 const MOST_WAITING: usize = 16;
@@ -31,19 +30,20 @@ pub(crate) enum Purpose {
     Read,
     /// The command may replace the value without reading it.
     Write,
+    /// The command asks only for the length, which costs nothing.
+    Length,
 }
 
 /// What the last commands have left to do.
 #[derive(Default)]
 pub(super) struct Commands {
-    /// The keys whose values are to change their form.
-    waiting: Vec<(u16, Place)>,
+    /// The keys whose values are to change their form, each with the bytes of the commands that have written it.
+    waiting: Vec<(u16, Place, usize)>,
     /// Whether these are compressed even without a budget.
     is_forced: bool,
-    /// What the core used when it has last dealt with them. Commands pay for the growth since, but not for that of earlier turns or of
-    /// slices that have come: one command would compress all of a long list.
-    pub used_then: i64,
-    /// What it used after the last write.
+    /// The bytes of the command's arguments, until a key waits with them.
+    sent: usize,
+    /// What the core used after the last write.
     used_at_write: i64,
     /// The keys whose values queries have read.
     queried: RefCell<Vec<(u16, Place)>>,
@@ -65,8 +65,10 @@ pub(super) struct Commands {
 
 impl Commands {
     fn wait(&mut self, db: u16, place: Place) {
-        if self.waiting.last() != Some(&(db, place)) {
-            self.waiting.push((db, place));
+        let sent = std::mem::take(&mut self.sent);
+        match self.waiting.last_mut() {
+            Some(last) if (last.0, last.1) == (db, place) => last.2 += sent,
+            _ => self.waiting.push((db, place, sent)),
         }
     }
 
@@ -105,10 +107,11 @@ impl Keyspace {
         self.compression.commands.has_taken = true;
     }
 
-    /// Sets whether the next command brings a key of another node, or a piece of one, which cannot make room by being evicted.
+    /// To be called before a command that writes, and whose arguments have so many bytes. It may bring a key of another node, or a piece
+    /// of one, which cannot make room by being evicted.
     #[inline]
-    pub fn set_command_brings_copy(&mut self, brings_copy: bool) {
-        self.compression.commands.brings_copy = brings_copy;
+    pub fn prepare_compression_for_write(&mut self, sent: usize, brings_copy: bool) {
+        (self.compression.commands.sent, self.compression.commands.brings_copy) = (sent, brings_copy);
         if brings_copy {
             self.note_copy();
         }
@@ -158,7 +161,7 @@ impl Keyspace {
         purpose: Purpose,
     ) -> Record {
         self.memory.decompressed.clear();
-        let counts = |tag: &Tag| tag.state != State::Incompressible;
+        let counts = |tag: &Tag| tag.state != State::Incompressible && purpose != Purpose::Length;
         let Some(old) = record.tag().filter(counts) else { return record };
         if old.state == State::Hot && old.heat.is_hot() && !shape_of(record).1 {
             self.compression.policy.note_use();
@@ -264,7 +267,7 @@ impl Keyspace {
         if self.compression.is_active {
             let super::Compression { policy, commands, .. } = &mut self.compression;
             policy.budget.handle_command();
-            (commands.has_taken, commands.brings_copy) = (false, false);
+            (commands.has_taken, commands.brings_copy, commands.sent) = (false, false, 0);
             self.end_commands(usize::from(!self.compression.policy.settings().is_test));
         }
     }
@@ -298,24 +301,22 @@ impl Keyspace {
         if self.compression.commands.waiting.len() <= but {
             return;
         }
-        let grown = (self.own_memory() - self.compression.commands.used_then).max(0) as u64;
-        let until_ns = self.compression.compressor.cost_ns + (grown * NODES_NS_FOR_A_BYTE).min(MOST_PAID_NS);
         let mut waiting = std::mem::take(&mut self.compression.commands.waiting);
-        for (db, place) in waiting.drain(..waiting.len() - but) {
+        for (db, place, sent) in waiting.drain(..waiting.len() - but) {
             if let Some((record, tag)) =
                 self.tagged_at(db, place).and_then(|record| Some((record, record.tag()?)))
             {
-                self.change_form(db, place, record, tag, until_ns);
+                self.change_form(db, place, record, tag, sent);
             }
         }
         waiting.shrink_to(WAITING_KEPT);
-        let (used, commands) = (self.own_memory(), &mut self.compression.commands);
+        let commands = &mut self.compression.commands;
         commands.is_forced &= !waiting.is_empty();
-        (commands.waiting, commands.used_then) = (waiting, used);
+        commands.waiting = waiting;
     }
 
-    /// Gives a value that has waited the form that its state asks for.
-    fn change_form(&mut self, db: u16, place: Place, record: Record, tag: Tag, until_ns: u64) {
+    /// Gives a value that has waited the form that its state asks for. Commands of `sent` bytes have written it.
+    fn change_form(&mut self, db: u16, place: Place, record: Record, tag: Tag, sent: usize) {
         let Some(seen) = self.look_at(record, tag) else { return };
         self.review_room();
         let cores = self.compression.active_cores();
@@ -337,7 +338,8 @@ impl Keyspace {
             _ if seen.has_nodes => {
                 let verdict =
                     if is_hot || !policy.is_eager() { Verdict::KeepEnds } else { Verdict::Compress };
-                if !self.compress_ends(place.slot, record, verdict, until_ns.max(begun_ns) + NODES_NS) {
+                let until_ns = begun_ns + NODES_NS + sent as u64 * NODES_NS_FOR_A_BYTE;
+                if !self.compress_ends(place.slot, record, verdict, until_ns) {
                     self.compression.policy.note_uncompressed();
                 }
             }

@@ -191,8 +191,7 @@ impl Keyspace {
     pub fn set_usage(&mut self, usage: Usage) {
         let Usage { used, limit, source, now_ms, .. } = usage;
         let (before, is_on) = (self.compression.source(), self.compression.policy.settings().of_values);
-        let own = self.own_memory();
-        (self.compression.heard, self.compression.commands.used_then) = (Some((usage, own)), own);
+        self.compression.heard = Some((usage, self.own_memory()));
         self.compression.policy.room = Room { used, limit, ..Room::default() };
         let has_got_copies = std::mem::take(&mut self.compression.has_got_copy)
             || self.compression.policy.room.is_tight() && (before != Source::Clients || usage.is_indexing);
@@ -327,9 +326,6 @@ impl Keyspace {
     pub(crate) fn note_arrival(&mut self, is_slice: bool) {
         if self.compression.is_active {
             self.memory.decompressed.clear();
-            if is_slice {
-                self.compression.commands.used_then = self.own_memory();
-            }
             match is_slice || !self.compression.policy.is_eager() {
                 true => self.compression.policy.note_uncompressed(),
                 false => self.compression.policy.note_use(),

@@ -234,13 +234,25 @@ fn the_first_push_in_a_full_node_does_not_compress_all_of_a_long_list() {
 
 #[test]
 #[cfg_attr(miri, ignore = "zstd is C")]
-fn a_push_pays_little_for_what_other_commands_have_added() {
+fn a_push_pays_for_its_own_bytes_and_not_for_those_of_other_commands() {
     let mut node = Node::new(ON);
     (0..100_000).for_each(|number| node.push("queue", &session(number)));
     node.has_free(0, false, Source::Clients);
     node.set("bitmap", &vec![0; 20 << 20]);
     node.push("queue", &session(0).repeat(100));
-    assert!((1..6 << 20).contains(&node.keys.compressed().uncompressed), "{:?}", node.keys.compressed());
+    assert!((1..200_000).contains(&node.keys.compressed().uncompressed), "{:?}", node.keys.compressed());
+
+    let before = node.keys.used_memory();
+    node.keys.prepare_compression_for_write(50_000 * session(0).len(), false);
+    let mut view = View::new(&mut node.keys, 0, node.now_ms, Access::default());
+    let (key, elements) = (view.locate(b"queue"), (0..50_000).map(session).collect::<Vec<_>>());
+    let mut queue = view.edit::<List>(&key).expect("a list");
+    queue.push(elements.iter().map(Vec::as_slice), End::Back, &list::Limits::default());
+    drop(queue);
+    node.keys.compress_after_command();
+    node.has_free(0, false, Source::Clients);
+    node.keys.compress_all_written();
+    assert!(node.keys.used_memory() < before);
 }
 
 #[test]
