@@ -110,8 +110,9 @@ fn nothing_is_stored_when_no_key_may_go() {
 
 #[test]
 fn a_paused_write_on_a_full_node_gets_the_answer_of_the_time_after_the_pause() {
-    for (policy, is_refused) in [("allkeys-lru", false), ("volatile-random", true)] {
-        let server = Setup::subject(2).start();
+    // Under a new policy, a core accepts writes until the others have looked for victims, too.
+    for (policy, cores, is_refused) in [("allkeys-lru", 2, false), ("volatile-random", 1, true)] {
+        let server = Setup::subject(cores).start();
         let (mut client, value) = (server.client(), "x".repeat(1 << 20));
         (0..8).for_each(|number| client.call(&["SET", &number.to_string(), &value]).ok());
         client.call(&["CONFIG", "SET", "maxmemory-policy", "volatile-lru", "maxmemory", "4mb"]).ok();
